@@ -83,7 +83,7 @@ VERIFY = $(VERIFY_REAL) $(VERIFY_SIMULATED) $(VERIFY_ALONE)
 # The wall-clock time for one seed, which may get only a small part of a core there.
 BACKGROUND_TIMEOUT = --timeout 15m
 
-.PHONY: test-cloud race stalled sweep clusters core fresh-seeds coverage overlay catches mutation evidence
+.PHONY: test-cloud race stalled sweep clusters core fresh-seeds coverage overlay catches guards evidence
 .PHONY: report-quick fuzz real jepsen soak stores cloudformation compose aws kubernetes chromium smoke gaps integration
 .PHONY: clients tools golangci lint-scripts vulncheck actionlint baseline vet verify-worlds $(VERIFY)
 
@@ -144,10 +144,8 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)
 
-mutation: ## measure the kill rate of sampled mechanical mutations; resumable: make mutation SEED=1 [ONLY="7 12"]
-	$(GO) run ./fault/mutant/sample -dir bin/mutation/$(SEED) -seed $(SEED) build
-	$(GO) run ./fault/mutant/sample -dir bin/mutation/$(SEED) run $(ONLY)
-	$(GO) run ./fault/mutant/sample -dir bin/mutation/$(SEED) report
+guards: ## remove each guard of the core and record what notices; resumable: make guards [ONLY='sync wal:' GUARDFLAGS=-unnoticed]
+	$(GO) run ./fault/mutant/guard/remove -only '$(value ONLY)' $(GUARDFLAGS) run
 
 evidence: SEEDS = 1..1000
 evidence: CLUSTERS = 1..300

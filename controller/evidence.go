@@ -16,6 +16,9 @@ func (c *Controller) evidence(broker int32) (reports []*metadatapb.Command) {
 	}
 	for _, e := range last.beat.WALs {
 		w, known := c.state.WAL(e.WAL)
+		//guard:refuse Holder HolderEpoch
+		//guard:stays Holder the metadata would refuse the report, but only after a round of Raft
+		//guard:stays HolderEpoch the metadata would refuse the report, but only after a round of Raft
 		if !known || !w.Held || w.Holder != broker || w.HolderEpoch != last.beat.Epoch || e.Position <= w.Durable {
 			continue
 		}

@@ -154,6 +154,7 @@ func (c *Controller) forgetSilentLeader() {
 }
 
 func (c *Controller) propose(p *proposal) error {
+	//guard:refuse term
 	if term := c.node.BasicStatus().GetTerm(); p.term != 0 && p.term != term {
 		return fmt.Errorf("%w: proposed in term %d, current term is %d", ErrNotLeader, p.term, term)
 	}
@@ -222,6 +223,7 @@ func (c *Controller) observe() {
 		c.mu.Lock()
 		_, term := c.state.Index()
 		c.mu.Unlock()
+		//guard:admit GetTerm
 		if term == status.GetTerm() {
 			c.leads.Store(true)
 			c.lead()

@@ -120,10 +120,12 @@ func (c *Controller) reask() {
 func (c *Controller) rounded(states []raft.ReadState) {
 	for _, s := range states {
 		r := c.round
+		//guard:refuse number
 		if r == nil || len(s.RequestCtx) != 8 || binary.LittleEndian.Uint64(s.RequestCtx) != r.number {
 			continue // of a leadership that is over
 		}
 		status := c.node.BasicStatus()
+		//guard:refuse RaftState GetTerm
 		if status.RaftState != raft.StateLeader || status.GetTerm() != r.term {
 			continue // observe answers
 		}

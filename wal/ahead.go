@@ -99,6 +99,7 @@ func (l *Log) clearAhead(sc *host.Scope, buf []byte, pos Position) error {
 	if readable && l.writesLargeFrames() && bytes.Count(buf, []byte{0}) == len(buf) {
 		return nil
 	}
+	//guard:refuse fence
 	if err := l.fence(); err != nil {
 		return err
 	}

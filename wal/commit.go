@@ -117,6 +117,7 @@ func (l *Log) sync(sc *host.Scope, f *frame) error {
 		return fmt.Errorf("wal: sync %s up to position %d: %w", l.ring.name, f.after(), err)
 	}
 	l.pause("wal.pause.before-fence")
+	//guard:refuse fence
 	if err := l.fence(); err != nil {
 		return err
 	}
@@ -142,6 +143,7 @@ func (l *Log) lease(sc *host.Scope) error {
 		return nil
 	}
 	parked, err := l.cfg.Lease(sc)
+	//guard:refuse err
 	if err != nil {
 		return fmt.Errorf("%w (%s): %w", ErrLease, l.ring.name, err)
 	}
@@ -149,6 +151,7 @@ func (l *Log) lease(sc *host.Scope) error {
 		return nil
 	}
 	probe.Hit(probe.WalLeaseParked)
+	//guard:refuse fence
 	return l.fence()
 }
 
@@ -202,6 +205,7 @@ func (l *Log) claim(f *frame) error {
 // CheckFence re-reads the fence now, outside of a commit. If it is lost, or cannot be read, the log ends as it would
 // at its next commit: a holder that nobody gives work must hear of it too.
 func (l *Log) CheckFence() error {
+	//guard:refuse fence
 	err := l.fence()
 	if err != nil {
 		l.giveUp(err)
@@ -296,6 +300,7 @@ func (l *Log) carried() Position {
 func (l *Log) writeSuper(clean bool) error {
 	l.syncing.Store(int64(l.h.Now()))
 	defer l.syncing.Store(0)
+	//guard:refuse fence
 	if err := l.fence(); err != nil {
 		return err
 	}

@@ -60,9 +60,11 @@ func (x *Fence) write(vol host.Volume) error {
 			return fmt.Errorf("wal: read fence word %s: %w", x.name, err)
 		case torn: // when it was first written, or rotten: metadata named us, so it is ours to write
 			probe.Hit(probe.WalFenceTorn)
+		//guard:refuse wal
 		case wal != x.wal:
 			return fmt.Errorf("%w: fence word %s belongs to WAL %s, metadata expects %s: attach the correct volume",
 				ErrForeign, x.name, wal, x.wal)
+		//guard:refuse generation
 		case generation > x.generation:
 			probe.Hit(probe.WalFenceHigher)
 			return fmt.Errorf("%w: fence word %s has generation %d, this holder has %d", ErrFenced, x.name,

@@ -118,6 +118,7 @@ func (l *Log) settleForeign(found *slots) error {
 	for i := range l.done {
 		l.done[i].Complete(struct{}{}, nil) // it has no tasks
 	}
+	//guard:refuse fence
 	return l.fence()
 }
 
@@ -127,6 +128,7 @@ func (l *Log) overtaken() error {
 	if !l.foreign {
 		return nil
 	}
+	//guard:refuse fence
 	return l.fence()
 }
 

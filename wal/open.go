@@ -300,21 +300,26 @@ func checkIdentity(name string, sb *superblock, want *Expect) error {
 		what      string
 		has, want uuid.UUID
 	}{{"cluster", id.Cluster, want.Cluster}, {"volume", id.Volume, want.Volume}, {"WAL", id.WAL, want.WAL}} {
+		//guard:refuse has
 		if c.want != (uuid.UUID{}) && c.has != c.want {
 			return fmt.Errorf("%w: %s belongs to %s %s, metadata expects %s: attach the correct volume",
 				ErrForeign, name, c.what, c.has, c.want)
 		}
 	}
 	switch {
+	//guard:refuse Broker
 	case want.Broker != 0 && id.Broker != want.Broker:
 		return fmt.Errorf("%w: %s belongs to broker %d, this is %d: attach the correct volume",
 			ErrForeign, name, id.Broker, want.Broker)
+	//guard:refuse Generation
 	case want.Generation != 0 && id.Generation > want.Generation:
 		return fmt.Errorf("%w: %s has generation %d, metadata %d: %s",
 			ErrGeneration, name, id.Generation, want.Generation, oldMetadata)
+	//guard:refuse Opened
 	case id.Generation < want.Opened:
 		return fmt.Errorf("%w: %s has generation %d, but the WAL was opened at %d: %s",
 			ErrGeneration, name, id.Generation, want.Opened, oldVolume)
+	//guard:refuse BrokerEpoch
 	case want.BrokerEpoch != 0 && id.BrokerEpoch > want.BrokerEpoch:
 		return fmt.Errorf("%w: %s was written at broker epoch %d, this broker has %d: %s",
 			ErrGeneration, name, id.BrokerEpoch, want.BrokerEpoch, oldMetadata)

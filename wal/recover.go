@@ -30,6 +30,7 @@ func (l *Log) restore(sc *host.Scope, rec *Recovery, index *indexReader, found *
 	if err := s.run(); err != nil {
 		return err
 	}
+	//guard:refuse BrokerEpoch
 	if want.BrokerEpoch != 0 && s.epoch > want.BrokerEpoch {
 		return fmt.Errorf("%w: %s has a frame of broker epoch %d, this broker has %d: %s",
 			ErrGeneration, l.ring.name, s.epoch, want.BrokerEpoch, oldMetadata)

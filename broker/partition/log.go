@@ -38,6 +38,7 @@ func Open(epoch int32, start, logStart int64, state *State) (*Log, error) {
 	case logStart > start || logStart < 0:
 		return nil, fmt.Errorf("open partition at offset %d, log start offset %d: %w",
 			start, logStart, ErrOffsetOutOfRange)
+	//guard:refuse LeaderEpoch
 	case epoch < state.LeaderEpoch():
 		return nil, fmt.Errorf("open partition at leader epoch %d, its log has %d: %w",
 			epoch, state.LeaderEpoch(), ErrOrder)

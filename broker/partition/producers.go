@@ -112,6 +112,7 @@ func (p *producer) admits(b batch.Batch) error {
 	epoch, seq := b.ProducerEpoch(), b.BaseSequence()
 	want := int32(0) // of a new epoch, or after a marker
 	switch {
+	//guard:refuse epoch
 	case epoch < p.epoch:
 		probe.Hit(probe.PartitionOldEpoch)
 		return fmt.Errorf("append for producer %d at epoch %d, last was %d: %w",

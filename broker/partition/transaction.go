@@ -80,9 +80,11 @@ func (l *Log) checkMarker(b batch.Batch, d Decision) (Decision, error) {
 	case p == nil:
 	case m.Ordinal != OperatorOrdinal && m.Ordinal <= p.marker:
 		d.Duplicate, d.Base, d.End = true, p.last, p.last+1 // the original is at or below it
+	//guard:refuse ProducerEpoch
 	case m.ProducerEpoch < p.epoch, m.Ordinal == OperatorOrdinal && m.ProducerEpoch != p.epoch:
 		probe.Hit(probe.PartitionOldEpoch)
 		err = fmt.Errorf("epoch %d, last was %d: %w", m.ProducerEpoch, p.epoch, ErrProducerEpoch)
+	//guard:refuse CoordinatorEpoch
 	case m.CoordinatorEpoch < p.coordinator:
 		err = fmt.Errorf("coordinator epoch %d, last was %d: %w", m.CoordinatorEpoch, p.coordinator, ErrCoordinatorFenced)
 	case m.Commit && p.inDoubt && m.Ordinal != p.nextOrdinal():

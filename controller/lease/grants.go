@@ -237,6 +237,7 @@ func (g *Grants) ends(e *granted) host.Time {
 }
 
 func (g *Grants) judge(e Epoch) Why {
+	//guard:refuse leads
 	if !g.leads {
 		return WhyNotLeader
 	}
@@ -244,6 +245,7 @@ func (g *Grants) judge(e Epoch) Why {
 	switch {
 	case !known:
 		return WhyUnknown
+	//guard:refuse decided suspect
 	case g.live[i].decided || g.live[i].suspect:
 		return WhyEnding
 	}

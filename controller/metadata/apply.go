@@ -49,6 +49,7 @@ func (s *State) judge(cmd *metadatapb.Command) *metadatapb.Result {
 	if s.cluster == uuid.Nil() {
 		return refuse(metadatapb.Refusal_REFUSAL_NOT_INITIALISED, "the cluster has no id yet")
 	}
+	//guard:refuse GetTerm
 	if Decided(cmd) && cmd.GetTerm() != s.term {
 		return refuse(metadatapb.Refusal_REFUSAL_TERM, "proposed in term %d, current term is %d", cmd.GetTerm(), s.term)
 	}

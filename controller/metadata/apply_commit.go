@@ -25,6 +25,7 @@ func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.R
 	if refused != nil {
 		return refused
 	}
+	//guard:refuse generation
 	if w.generation != c.GetGeneration() {
 		return refuse(metadatapb.Refusal_REFUSAL_GENERATION, "WAL %s is at generation %d, not %d",
 			w.id, w.generation, c.GetGeneration())
@@ -112,6 +113,7 @@ func (s *State) judgeEntry(p *pending, e *metadatapb.CommitEntry) metadatapb.Ver
 		}
 		return metadatapb.Verdict_VERDICT_REFUSED
 	}
+	//guard:admit wal
 	if r.wal == p.wal.id && !p.dry && e.GetStart() >= r.start && e.GetStart() <= e.GetEnd() {
 		if s.acceptData(p, st, r, e) || s.acceptCheckpoint(p, st, r, e) {
 			st.noteCommitted(e)

@@ -84,6 +84,7 @@ func (st *stream) liveRuns(e *metadatapb.CompactedStream) []*metadatapb.Compacte
 // exactly the offsets that they would replace.
 func (s *State) mayCompact(st *stream, e *metadatapb.CompactedStream) bool {
 	t, last, runs := s.topics[st.topic], st.last(), st.liveRuns(e)
+	//guard:refuse GetLeaderEpoch owns
 	if t.deleting || t.configVersion != e.GetConfigVersion() || last.epoch != e.GetLeaderEpoch() ||
 		!s.wals[last.wal].owns(last) || st.compaction.Version != e.GetVersion() ||
 		e.GetCleaned() < st.compaction.Cleaned {

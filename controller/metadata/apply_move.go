@@ -48,6 +48,7 @@ func (s *State) beginMove(c *metadatapb.BeginMove) *metadatapb.Result {
 	r := st.last()
 	w := s.wals[r.wal]
 	switch {
+	//guard:refuse GetLeaderEpoch
 	case r.epoch != c.GetLeaderEpoch():
 		return refuse(metadatapb.Refusal_REFUSAL_LEADER_EPOCH, "stream %d is at epoch %d, not %d",
 			st.id, r.epoch, c.GetLeaderEpoch())
@@ -57,6 +58,7 @@ func (s *State) beginMove(c *metadatapb.BeginMove) *metadatapb.Result {
 		return refuse(metadatapb.Refusal_REFUSAL_DELETING, "the topic of stream %d is being deleted", st.id)
 	case st.blocked(r.epoch):
 		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has lost offsets", st.id, r.epoch)
+	//guard:refuse owns
 	case !w.owns(r):
 		return refuse(metadatapb.Refusal_REFUSAL_NOT_OWNED, "stream %d epoch %d is waiting for the recovery of WAL %s",
 			st.id, r.epoch, w.id)

@@ -186,6 +186,7 @@ func (s *State) openRange(c *metadatapb.OpenRange) *metadatapb.Result {
 		}
 		return refuse(metadatapb.Refusal_REFUSAL_NOT_SEALED, "stream %d epoch %d is open", st.id, last.epoch)
 	}
+	//guard:refuse GetAfterEpoch
 	if last.epoch != c.GetAfterEpoch() {
 		return refuse(metadatapb.Refusal_REFUSAL_LEADER_EPOCH, "stream %d is at epoch %d", st.id, last.epoch)
 	}
@@ -240,6 +241,7 @@ func (s *State) sealEntry(w *wal, e *metadatapb.SealEntry) *metadatapb.SealedEnt
 	}
 	r := st.find(e.GetLeaderEpoch())
 	switch {
+	//guard:refuse wal
 	case r == nil || r.wal != w.id:
 		out.Skipped = metadatapb.Refusal_REFUSAL_LEADER_EPOCH
 	case r.end != Open:
@@ -247,6 +249,7 @@ func (s *State) sealEntry(w *wal, e *metadatapb.SealEntry) *metadatapb.SealedEnt
 		if next := st.after(r.epoch); next != nil {
 			out.Next = rangeResult(st, next)
 		}
+	//guard:refuse generation
 	case r.generation == w.generation:
 		out.Skipped = metadatapb.Refusal_REFUSAL_GENERATION // opened by the very holder, not recovered
 	case st.blocked(r.epoch):

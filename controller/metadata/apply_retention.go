@@ -39,6 +39,7 @@ func (s *State) trimStreams(c *metadatapb.TrimStreams, ms int64) *metadatapb.Res
 		if st == nil || s.topics[st.topic].configVersion != e.GetConfigVersion() {
 			continue
 		}
+		//guard:refuse GetLeaderEpoch owns
 		if last := st.last(); last.epoch != e.GetLeaderEpoch() || !s.wals[last.wal].owns(last) {
 			continue
 		}

@@ -13,6 +13,7 @@ func (s *State) trimStream(c *metadatapb.TrimStream, ms int64) *metadatapb.Resul
 		return refused
 	}
 	last := st.last()
+	//guard:refuse GetLeaderEpoch
 	if c.LeaderEpoch != nil && c.GetLeaderEpoch() != last.epoch {
 		return refuse(metadatapb.Refusal_REFUSAL_LEADER_EPOCH, "stream %d is at epoch %d, not %d",
 			st.id, last.epoch, c.GetLeaderEpoch())

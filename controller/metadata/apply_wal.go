@@ -5,6 +5,8 @@ import (
 )
 
 func (w *wal) heldBy(b *broker) bool {
+	//guard:admit holder holderEpoch
+	//guard:stays holder the epoch implies the broker only as long as no two brokers share an epoch
 	return b != nil && b.live && w.held && w.holder == b.id && w.holderEpoch == b.epoch
 }
 
@@ -30,6 +32,7 @@ func (s *State) holding(id []byte, brokerID int32, epoch int64) (*wal, *metadata
 	if w == nil {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "unknown WAL %s", u)
 	}
+	//guard:refuse heldBy
 	if !w.heldBy(b) {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_NOT_HOLDER, "broker %d epoch %d does not hold WAL %s",
 			brokerID, epoch, u)
@@ -47,10 +50,12 @@ func (s *State) current(id []byte, generation int64) (*wal, *metadatapb.Result) 
 	if w == nil {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "unknown WAL %s", u)
 	}
+	//guard:refuse generation
 	if w.generation != generation {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_GENERATION, "WAL %s is at generation %d, not %d",
 			u, w.generation, generation)
 	}
+	//guard:refuse held
 	if !w.held {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_NOT_HOLDER, "no broker holds WAL %s", u)
 	}
@@ -111,6 +116,7 @@ func (s *State) reportWal(c *metadatapb.ReportWal) *metadatapb.Result {
 	if refused != nil {
 		return refused
 	}
+	//guard:refuse generation
 	if w.generation != c.GetGeneration() {
 		return refuse(metadatapb.Refusal_REFUSAL_GENERATION, "WAL %s is at generation %d, not %d",
 			w.id, w.generation, c.GetGeneration())
@@ -148,6 +154,7 @@ func (s *State) assignRecoverer(c *metadatapb.AssignRecoverer) *metadatapb.Resul
 	}
 	// A recoverer never writes the WAL, so that its successor need not wait for its end: its commands are refused by
 	// their generation. Who goes on in the ring is replaced by its fence alone.
+	//guard:refuse resumed GetReplaces
 	if w.held && (w.resumed || c.GetReplaces() != w.generation) {
 		return refuse(metadatapb.Refusal_REFUSAL_HELD, "broker %d epoch %d holds WAL %s", w.holder, w.holderEpoch, id)
 	}

@@ -51,6 +51,7 @@ func (s *State) forgetBroker(c *metadatapb.ForgetBroker) *metadatapb.Result {
 		return &metadatapb.Result{}
 	case b.live:
 		return refuse(metadatapb.Refusal_REFUSAL_STILL_LIVE, "broker %d is live at epoch %d", b.id, b.epoch)
+	//guard:refuse GetEpoch
 	case b.epoch != c.GetEpoch():
 		return refuse(metadatapb.Refusal_REFUSAL_FENCED, "broker %d is at epoch %d, not %d", b.id, b.epoch, c.GetEpoch())
 	}

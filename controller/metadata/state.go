@@ -291,6 +291,7 @@ func (s *stream) blocked(epoch int32) bool {
 
 // live returns the broker if epoch is its live epoch.
 func (s *State) live(id int32, epoch int64) *broker {
+	//guard:admit live epoch
 	if b := s.brokers[id]; b != nil && b.live && b.epoch == epoch {
 		return b
 	}

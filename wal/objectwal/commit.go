@@ -161,6 +161,7 @@ func (l *Log) drained() bool {
 // settle acknowledges b, the oldest in flight, which is stored: the put that won is the fence, then the lease (rule 6).
 func (l *Log) settle(sc *host.Scope, b *batch) error {
 	if l.cfg.Lease != nil {
+		//guard:refuse err
 		if _, err := l.cfg.Lease(sc); err != nil {
 			return fmt.Errorf("%w (%s): %w", wal.ErrLease, l.Name(), err)
 		}
@@ -278,6 +279,7 @@ func (c *client) judge(sc *host.Scope, sequence uint64, own []byte) (stored bool
 			return false, err
 		case err == nil && h.tombstone() && h.crc == binary.LittleEndian.Uint32(own[headerSize-4:]):
 			return true, nil // it is what was put
+		//guard:refuse tombstone
 		case err == nil && h.tombstone():
 			return false, fmt.Errorf("%w: %s has a tombstone of broker %d, epoch %d", wal.ErrFenced,
 				Key(c.log, sequence), h.broker, h.epoch)

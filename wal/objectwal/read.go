@@ -137,8 +137,10 @@ func (c *client) free(sc *host.Scope, sequence uint64, own wal.Identity) error {
 	for n := 1; ; n++ {
 		h, err := c.header(sc, sequence)
 		switch {
+		//guard:admit tombstone
 		case errors.Is(err, objectstore.ErrNotFound), err == nil && !h.tombstone():
 			return nil
+		//guard:admit BrokerEpoch Generation
 		case err == nil && h.epoch == own.BrokerEpoch && h.generation == own.Generation:
 			return wal.ErrClosed
 		case err == nil:

@@ -170,6 +170,7 @@ func (p *put) putZonal(sc *host.Scope, store *Store) error {
 		return err
 	case bytes.Equal(found, p.object):
 		return nil
+	//guard:refuse Tombstone
 	case p.w.format.Classify(p.sequence, found) == Tombstone:
 		return fmt.Errorf("%w: %s has a tombstone in the zonal store %s", wal.ErrFenced, key, store.Name)
 	}
@@ -191,6 +192,7 @@ func (p *put) finish() bool {
 	r := &record{size: len(p.object), crc: checksum(p.object), inBucket: p.placement.inBucket()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	//guard:refuse term
 	if !r.inBucket && p.plan.term != w.term {
 		return false
 	}

@@ -131,6 +131,7 @@ func (rt *Runtime[K, R]) Snapshot(end int64) []byte {
 func (rt *Runtime[K, R]) Do(fn func()) error {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
+	//guard:refuse stopped
 	if rt.stopped {
 		return ErrNotCoordinator
 	}

@@ -185,11 +185,13 @@ func injectedFault(h host.Host, event func(group.Token) group.Event) callsite.Fa
 func (g *groupPart) await(sc *host.Scope, s submission) (group.Result, error) {
 	res, err := s.wait(sc, g.gs.h)
 	if repeat, ok := res.(group.RepeatResult); ok {
+		//guard:refuse confirm
 		if !g.gs.ownership.confirm(sc, s.number) {
 			return nil, coordinator.ErrNotCoordinator
 		}
 		return repeat.CommitResult, nil
 	}
+	//guard:refuse CanServeReads
 	if err == nil && !durableAnswer(res) && !g.gs.storage.CanServeReads() {
 		probe.Hit(probe.BrokerGroupUnvouched)
 		return nil, coordinator.ErrNotCoordinator

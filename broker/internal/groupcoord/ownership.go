@@ -26,6 +26,7 @@ func (o *ownership) number() uint64 { return o.submitted.Add(1) }
 
 // confirm reports whether this broker still owned its partitions after the request with that number.
 func (o *ownership) confirm(sc *host.Scope, request uint64) bool {
+	//guard:admit confirmed
 	if request <= o.confirmed.Load() {
 		return true
 	}
@@ -33,6 +34,7 @@ func (o *ownership) confirm(sc *host.Scope, request uint64) bool {
 	if !invariant.Holds(request <= covered, invariant.Contract) {
 		invariant.Fail(invariant.Contract, "ownership is confirmed for request %d, the latest is %d", request, covered)
 	}
+	//guard:refuse ConfirmOwnership
 	if !o.storage.ConfirmOwnership(sc) {
 		return false
 	}

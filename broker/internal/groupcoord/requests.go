@@ -88,6 +88,7 @@ func (gs *Groups) read(id string, fn func(*group.Coordinator)) error {
 	if err != nil {
 		return err
 	}
+	//guard:refuse CanServeReads
 	if !gs.storage.CanServeReads() {
 		return coordinator.ErrNotCoordinator
 	}
@@ -114,6 +115,7 @@ func (gs *Groups) Lacks(id string) (lacks bool) {
 }
 
 func collect[T any](gs *Groups, of func(*group.Coordinator) []T) (list []T, _ error) {
+	//guard:refuse CanServeReads
 	if !gs.storage.CanServeReads() {
 		return nil, coordinator.ErrNotAvailable
 	}
@@ -153,6 +155,7 @@ func (gs *Groups) NewOffsetReader(sc *host.Scope, stale bool, ids ...string) Off
 	switch {
 	case stale || !slices.ContainsFunc(ids, isCoordinated):
 		return OffsetReader{gs, coordinator.ErrLoading}
+	//guard:refuse ConfirmOwnership
 	case !gs.storage.ConfirmOwnership(sc):
 		return OffsetReader{gs, coordinator.ErrNotCoordinator}
 	}

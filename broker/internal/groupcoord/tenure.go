@@ -15,6 +15,7 @@ func (gs *Groups) Tenure(id string) (t Tenure, _ error) {
 	if err != nil {
 		return t, err
 	}
+	//guard:refuse CanServeReads
 	if !gs.storage.CanServeReads() {
 		return t, coordinator.ErrNotCoordinator
 	}

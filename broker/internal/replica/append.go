@@ -210,6 +210,7 @@ func (a *Append) skip(b batch.Batch, err error) {
 // another broker has taken over. If one has, the batches that the producer has sent there would look like a gap in its
 // sequence numbers here, and the producer would get a false, fatal error instead of ErrNotLeader (rule 28).
 func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
+	//guard:refuse HoldsFence
 	if !ps.storage.HoldsFence(sc) {
 		probe.Hit(probe.BrokerRefusalUnsure)
 		a.fail(ErrNotLeader)
@@ -243,6 +244,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	p := a.part
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	//guard:refuse closed
 	if p.closed != nil {
 		probe.Hit(probe.BrokerProduceToClosed)
 		p.shutLocked(a)
@@ -257,6 +259,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		p.duplicateLocked(a, d)
 		return stream.Meta{}, errNotAppended
 	}
+	//guard:refuse leaving
 	if p.leaving {
 		p.parkLocked(a, err == nil && d.Unknown)
 		return stream.Meta{}, errNotAppended

@@ -14,9 +14,11 @@ import (
 func (p *Partition) checkUnopened(leaderEpoch int32) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	//guard:refuse closed
 	if p.closed != nil {
 		return p.closed
 	}
+	//guard:refuse checkLeaderEpoch
 	return p.checkLeaderEpoch(leaderEpoch)
 }
 

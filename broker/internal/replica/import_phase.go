@@ -38,11 +38,13 @@ func checkPhase(topic string, imported *metadatapb.Import, fromCopier bool) erro
 func (p *Partition) limitsFor(sc *host.Scope, fromCopier bool) (*topicConfig, error) {
 	limits := p.limits()
 	err := checkPhase(p.name, limits.imported, fromCopier)
+	//guard:admit CanServeReads
 	if err == nil || limits.imported.GetPhase() == metadata.ImportCopying && p.ps.storage.CanServeReads() {
 		return limits, err // a promotion needs this leader's confirmation, so it cannot have happened unseen
 	}
 	// The refusal is final for a producer, and another broker may already have reported the promotion. Without a lease
 	// the controllers are probably unreachable, and each partition of a request would wait for them in turn.
+	//guard:refuse HoldsLease isClosed
 	if !p.ps.member.HoldsLease() || p.ps.topics.CatchUp(sc) != nil || p.isClosed() {
 		return nil, ErrNotLeader
 	}
@@ -100,6 +102,7 @@ func (p *Partition) awaitSealedEnd(a *Append) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
+	//guard:refuse closed leaving
 	case p.closed != nil || p.leaving:
 		a.fail(ErrNotLeader)
 	case p.config.imported.GetPhase() != metadata.ImportSealed:

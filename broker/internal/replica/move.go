@@ -83,6 +83,8 @@ func (mv *mover) driveMoves(sc *host.Scope) error {
 		})
 		mv.topics.noteMoves(moves, seen)
 		for _, m := range moves {
+			//guard:admit FromEpoch
+			//guard:stays FromEpoch moveOf would end the task, but only after it has taken a turn
 			if m.From == mv.member.NodeID && m.FromEpoch == mv.member.Epoch && !m.Recovering && mv.beginMove(m) {
 				mv.sup.Go("broker.move", func(sc *host.Scope) error {
 					defer mv.endMove(m)
@@ -178,6 +180,7 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 func (mv *mover) moveOf(m metadata.Move) (now metadata.Move, still bool) {
 	mv.meta.Read(func(s *metadata.State) {
 		now, still = s.Move(m.Stream)
+		//guard:admit LeaderEpoch FromEpoch
 		still = still && now.LeaderEpoch == m.LeaderEpoch && now.FromEpoch == mv.member.Epoch && !now.Recovering
 	})
 	return now, still
@@ -254,9 +257,11 @@ func (mv *mover) findPartition(m metadata.Move) movable {
 		return nil
 	}
 	ref := &t.Partitions[m.Partition]
+	//guard:admit Epoch
 	if ref.Replica != nil && ref.Replica.Epoch == m.LeaderEpoch {
 		return ref.Replica
 	}
+	//guard:admit LeaderEpoch
 	if ref.Broken && ref.LeaderEpoch == m.LeaderEpoch {
 		return unopened{end: ref.remains.end}
 	}

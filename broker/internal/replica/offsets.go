@@ -67,6 +67,7 @@ func (ps *Partitions) FindOffsets(sc *host.Scope, until host.Time, queries []Off
 	if err := lookups.run(ps.h, sc); err != nil {
 		return err
 	}
+	//guard:refuse HoldsFence CanServeReads
 	if linearizable && !ps.storage.HoldsFence(sc) || !linearizable && !ps.storage.CanServeReads() {
 		for i := range queries {
 			queries[i].Found, queries[i].Err = noPosition, cmp.Or(queries[i].Err, ErrNotLeader)
@@ -130,12 +131,15 @@ type marks struct {
 func (p *Partition) marks(current int32, committed bool) (marks, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	//guard:refuse closed
 	if p.closed != nil {
 		return marks{}, p.closed
 	}
+	//guard:refuse leaving
 	if p.leaving { // somebody else may have appended by now (rule 28)
 		return marks{}, ErrNotLeader
 	}
+	//guard:refuse CheckLeaderEpoch
 	if err := p.log.CheckLeaderEpoch(current); err != nil {
 		return marks{}, err
 	}
@@ -157,12 +161,15 @@ func (p *Partition) epochAt(offset int64) int32 {
 func (p *Partition) epochEnd(current, asked int32) (int32, int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	//guard:refuse closed
 	if p.closed != nil {
 		return -1, -1, p.closed
 	}
+	//guard:refuse leaving
 	if p.leaving { // there may be a later epoch by now (rule 28)
 		return -1, -1, ErrNotLeader
 	}
+	//guard:refuse CheckLeaderEpoch
 	if err := p.log.CheckLeaderEpoch(current); err != nil {
 		return -1, -1, err
 	}

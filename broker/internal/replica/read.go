@@ -80,6 +80,7 @@ func (c *Consumer) Fetch(f *Fetch, leaseBy host.Time, gather func() (int, error)
 			return err
 		}
 	}
+	//guard:refuse CanRejectOffset CanServeReads
 	if f.outOfRange && !ps.storage.CanRejectOffset(c.sc) || !f.outOfRange && !ps.storage.CanServeReads() {
 		return ErrNotLeader
 	}
@@ -218,12 +219,15 @@ func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 }
 
 func (p *Partition) watermarksLocked(leaderEpoch int32, out *ReadResult) error {
+	//guard:refuse closed
 	if p.closed != nil {
 		return p.closed
 	}
+	//guard:refuse CheckLeaderEpoch
 	if err := p.log.CheckLeaderEpoch(leaderEpoch); err != nil {
 		return err
 	}
+	//guard:refuse given
 	if p.given != 0 {
 		return ErrMoving
 	}

@@ -69,6 +69,8 @@ func (t *trimmer) apply(sc *host.Scope, trims []trim, settingsVersion uint64) (n
 				if offset < x.offset {
 					limited = append(limited, x)
 				}
+				//guard:admit LeaderEpoch
+				//guard:stays LeaderEpoch the metadata would skip the entry, but only after a round of Raft
 				if v, ok := s.PartitionOf(id); ok && v.Owned && v.LeaderEpoch == x.part.Epoch && offset > v.LogStart {
 					cmd.Entries = append(cmd.Entries, x.entry(offset))
 				}
@@ -197,6 +199,7 @@ func (t *trimmer) awaitRequest(sc *host.Scope) error {
 func (p *Partition) syncLogStart() {
 	var v metadata.Partition
 	p.ps.meta.Read(func(s *metadata.State) { v, _ = s.PartitionOf(uint64(p.ID)) })
+	//guard:admit LeaderEpoch
 	if v.LeaderEpoch == p.Epoch && p.raiseLogStart(v.LogStart) {
 		p.Stream.Trimmed(v.LogStart)
 	}

@@ -117,9 +117,13 @@ func (d clustered) readPeers(cfg *stream.Config, w *heldWAL) {
 func (d clustered) canServeReads(sc *host.Scope, outOfRange bool) bool {
 	switch {
 	case !d.own.cfg.ObjectWAL:
+		//guard:admit HoldsFence
 		return d.own.HoldsFence(sc)
 	case outOfRange:
+		//guard:admit HoldsLease HoldsFence
+		//guard:stays HoldsLease HoldsFence checks the lease too, but only after a request to the store
 		return d.own.member.HoldsLease() && d.own.HoldsFence(sc)
 	}
+	//guard:admit confirmReads
 	return d.own.confirmReads()
 }

@@ -20,10 +20,12 @@ func (own *Storage) HoldsFence(sc *host.Scope) bool {
 		sc, cancel = sc.Child(own.h.Now().Add(session.CatchUpMax))
 		defer cancel()
 	}
+	//guard:refuse CheckFence
 	if own.Log.CheckFence(sc) != nil {
 		probe.Hit(probe.BrokerFenceLost)
 		return false
 	}
+	//guard:admit HoldsLease
 	return own.member.HoldsLease()
 }
 
@@ -33,16 +35,20 @@ func (own *Storage) HoldsFence(sc *host.Scope) bool {
 func (own *Storage) ConfirmOwnership(sc *host.Scope) bool {
 	member := own.member
 	if !own.cfg.ObjectWAL || !member.Failover() {
+		//guard:admit HoldsFence
 		return own.HoldsFence(sc)
 	}
+	//guard:refuse HoldsLease
 	if !member.HoldsLease() {
 		return false
 	}
 	if _, err := member.SyncUntil(sc, own.h.Now().Add(session.CatchUpMax)); err != nil {
+		//guard:admit HoldsFence
 		return own.HoldsFence(sc) // the controllers may be electing a leader
 	}
 	var live bool
 	member.Meta.Read(func(s *metadata.State) { live = s.Live(member.NodeID, member.Epoch) })
+	//guard:admit live Err
 	return live && own.Log.Err() == nil
 }
 

@@ -42,6 +42,7 @@ func (m *Handovers) Keep(h peer.HandOver) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if old := m.states[id]; old != nil {
+		//guard:refuse LeaderEpoch
 		if old.LeaderEpoch > h.LeaderEpoch {
 			return true // of a range that has ended since
 		}
@@ -84,10 +85,12 @@ func (m *Handovers) takeState(id stream.ID, epoch int32, end int64) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h := m.states[id]
+	//guard:refuse LeaderEpoch
 	if h == nil || h.LeaderEpoch > epoch {
 		return nil
 	}
 	m.dropState(id)
+	//guard:refuse LeaderEpoch End
 	if h.LeaderEpoch != epoch || h.End != end {
 		return nil
 	}

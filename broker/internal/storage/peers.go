@@ -156,6 +156,7 @@ func (ps *peers) serveStateAt(sc *host.Scope, _ *rpc.Peer, p []byte) ([]byte, er
 	if e == nil {
 		return nil, peer.Refuse(peer.CodeNotHolder, "this broker does not hold WAL %s", uuid.UUID(q.WAL))
 	}
+	//guard:refuse closedAt
 	if !ps.closedAt(q) {
 		return nil, peer.Refuse(peer.CodeNotSealed, "stream %d epoch %d is not sealed at %d on this broker",
 			q.Stream, q.LeaderEpoch, q.End)

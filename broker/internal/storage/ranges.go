@@ -77,6 +77,7 @@ func (own *Storage) sealAll(sc *host.Scope) error {
 func (own *Storage) uploadedRanges(ends map[uint64]int64) (seals []*metadatapb.SealAndOpen) {
 	own.meta.Read(func(s *metadata.State) {
 		for id, r := range metadata.RangesOn(s, own.WALID) {
+			//guard:admit Generation
 			if r.End == metadata.Open && r.Generation == own.walGen && ends[id] <= r.Committed {
 				seals = append(seals, &metadatapb.SealAndOpen{Stream: id, LeaderEpoch: r.LeaderEpoch, End: r.Committed})
 			}

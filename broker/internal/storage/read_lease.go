@@ -39,6 +39,7 @@ func (own *Storage) confirmReads() bool {
 		patience = fenceCheckPoll
 	}
 	for until := now.Add(patience); own.member.HoldsLease(); until = own.h.Now().Add(fenceCheckPoll) {
+		//guard:admit AwaitReadLease beganAt
 		if own.member.AwaitReadLease(now, wall, until) || host.Time(check.beganAt.Load()) >= now {
 			return true
 		}
@@ -60,6 +61,7 @@ func (own *Storage) confirmReads() bool {
 func (own *Storage) checkFenceForReads(sc *host.Scope) {
 	probe.Hit(probe.BrokerReadsAskStore)
 	began := own.h.Now()
+	//guard:admit HoldsFence
 	if own.HoldsFence(sc) {
 		own.fenceCheck.beganAt.Store(int64(began))
 	}

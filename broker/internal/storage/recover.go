@@ -165,6 +165,7 @@ func (rc *recoverer) claimRecovery(w metadata.WAL) bool {
 	rc.turn.Lock()
 	defer rc.turn.Unlock()
 	at := rc.running[w.ID]
+	//guard:refuse Generation
 	if at >= w.Generation {
 		return false
 	}
@@ -271,6 +272,8 @@ func (r *recovery) current() (yes bool) {
 
 func (r *recovery) holds(s *metadata.State) bool {
 	w, ok := s.WAL(r.w.ID)
+	//guard:admit Held Holder HolderEpoch Generation
+	//guard:stays Held the holder fields have no meaning without it, although they are zero then
 	return ok && w.Held && w.Holder == r.rc.member.NodeID && w.HolderEpoch == r.rc.member.Epoch &&
 		w.Generation == r.w.Generation
 }
@@ -302,6 +305,7 @@ func (r *recovery) attempt(sc *host.Scope) error {
 func (r *recovery) seal(sc *host.Scope) error {
 	if !r.w.OfObjects() { // before its turn to scan: a volume that hangs must not keep others back
 		// The WAL may have been reassigned since the last attempt, and a detach would take it from its next recoverer.
+		//guard:refuse current
 		if !r.current() {
 			return fmt.Errorf("%w: WAL %s has a different holder or generation", stream.ErrFenced, r.w.ID)
 		}
@@ -359,6 +363,7 @@ func (r *recovery) lookAgain() error {
 			r.w, _ = s.WAL(r.w.ID)
 		}
 	})
+	//guard:refuse mine
 	if !mine {
 		return fmt.Errorf("%w: WAL %s has a different holder or generation", stream.ErrFenced, r.w.ID)
 	}

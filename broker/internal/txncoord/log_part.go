@@ -205,6 +205,7 @@ func (p *logPart) ask(sc *host.Scope, id string, request func(*txn.Machine) erro
 		return nil, coordinator.ErrNotAvailable
 	// A durable record proves that this broker is still the coordinator. An answer without one needs a fence check, unless
 	// the caller is going to repeat the request.
+	//guard:refuse HoldsFence
 	case gate == nil && !wrote && !errors.Is(outcome, txn.ErrNeedProducerID) && !p.c.Storage.HoldsFence(sc):
 		return nil, coordinator.ErrNotCoordinator
 	}

@@ -135,6 +135,7 @@ func (c *Coordinator) Describe(id string) (entry *txn.Entry, err error) {
 	if err != nil {
 		return nil, err
 	}
+	//guard:refuse CanServeReads
 	if !c.Storage.CanServeReads() {
 		return nil, coordinator.ErrNotCoordinator
 	}
@@ -149,6 +150,7 @@ func (c *Coordinator) Describe(id string) (entry *txn.Entry, err error) {
 
 // List returns the durable state, without partitions, of every id that this broker coordinates.
 func (c *Coordinator) List() (list []txn.Entry, err error) {
+	//guard:refuse CanServeReads
 	if !c.Storage.CanServeReads() {
 		return nil, coordinator.ErrNotAvailable
 	}

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/weirmq/weir/fault/mutant/guard"
 )
 
 const mutantImport = `"github.com/weirmq/weir/fault/mutant"`
@@ -81,6 +83,9 @@ func readPackage(tree fs.FS, dir string) (*sourcePackage, error) {
 		}
 		function := ""
 		for _, l := range lines {
+			if guard.IsDirective(l.text) { // an edit need not change when a guard inside its context is marked
+				continue
+			}
 			start := functionStart.FindStringSubmatch(l.text)
 			if start != nil {
 				function = strings.TrimPrefix(start[1]+"."+start[2], ".")

@@ -8,10 +8,10 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
+
+	"github.com/weirmq/weir/fault/mutant/internal/edited"
 )
 
 func main() {
@@ -34,20 +34,6 @@ func writeOverlay(dir string) error {
 	if err != nil {
 		return err
 	}
-	replace := map[string]string{}
-	for name, text := range files {
-		copied := filepath.Join(dir, name+".txt") // not .go, which ./... and gofmt would pick up
-		if err := os.MkdirAll(filepath.Dir(copied), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(copied, []byte(text), 0o644); err != nil {
-			return err
-		}
-		replace[name] = copied
-	}
-	index, err := json.MarshalIndent(struct{ Replace map[string]string }{replace}, "", "\t")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(dir, "overlay.json"), index, 0o644)
+	_, err = edited.WriteOverlay(dir, files)
+	return err
 }

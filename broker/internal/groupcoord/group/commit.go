@@ -84,6 +84,7 @@ func (g *machine) validateCommit(e Commit) Kind {
 	case k != OK:
 		probe.Hit(probe.GroupUnknownMember)
 		return k
+	//guard:refuse generation
 	case e.Generation != g.generation:
 		probe.Hit(probe.GroupStaleGeneration)
 		return IllegalGeneration

@@ -314,6 +314,7 @@ func (cg *consumerGroup) checkEpoch(id string, epoch int32) Kind {
 	switch m := cg.member(id); {
 	case m == nil:
 		return UnknownMember
+	//guard:admit epoch
 	case m.epoch == epoch:
 		return OK
 	case m.isClassic():

@@ -36,6 +36,7 @@ func (g *machine) validateSync(e Sync) (*member, Kind) {
 	switch {
 	case k != OK:
 		return nil, k
+	//guard:refuse generation
 	case e.Generation != g.generation:
 		return nil, IllegalGeneration
 	case g.storing != 0: // no member has been told of this generation
@@ -72,6 +73,7 @@ func (g *machine) assign(as []Assignment) {
 	}
 	g.assigning, g.peopled = true, true
 	g.persist(record, groupSize(g.id)+next.size(), func() {
+		//guard:refuse generation
 		if g.state != CompletingRebalance || g.generation != generation {
 			probe.Hit(probe.GroupAssignmentStale)
 			return

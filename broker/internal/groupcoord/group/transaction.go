@@ -132,6 +132,7 @@ func validateTxnCommit(g *machine, e TxnCommit) Kind {
 		return k
 	// The client must retry if the group is being deleted, too many records wait for the log, the verification is out of
 	// date (see Guard), or a marker that ends this transaction is on its way to the log.
+	//guard:refuse Guard
 	case g.state == Dead, g.room.crowded(), e.Guard != c.Guard(), slices.ContainsFunc(c.markers, ends):
 		return NotAvailable
 	case isShare(g):
@@ -145,6 +146,7 @@ func validateTxnCommit(g *machine, e TxnCommit) Kind {
 		return g.consumer.checkCommit(e.Commit)
 	}
 	m, k := g.find(e.MemberID, e.InstanceID)
+	//guard:refuse generation
 	if m != nil && e.Generation != g.generation {
 		return IllegalGeneration
 	}

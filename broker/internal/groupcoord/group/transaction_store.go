@@ -64,6 +64,7 @@ func (s *Store) checkTransaction(t Transaction) Kind {
 	last, known := s.markers[t.ProducerID]
 	open := s.open[t.ProducerID]
 	switch {
+	//guard:refuse last open
 	case known && t.ProducerEpoch < last.ProducerEpoch, open != nil && t.ProducerEpoch < open.ProducerEpoch:
 		return FencedProducer
 	case known && t.Ordinal <= last.Ordinal, open != nil && t.Ordinal < open.Ordinal:
@@ -74,6 +75,7 @@ func (s *Store) checkTransaction(t Transaction) Kind {
 
 // checkMarker says whether m is fenced or a duplicate.
 func (s *Store) checkMarker(m Marker) (k Kind, duplicate bool) {
+	//guard:refuse CoordinatorEpoch
 	if last, known := s.markers[m.ProducerID]; known && m.CoordinatorEpoch < last.coordinatorEpoch {
 		return FencedCoordinator, false
 	}

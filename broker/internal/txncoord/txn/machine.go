@@ -193,6 +193,7 @@ func (e *Entry) check(p Producer) error {
 	switch {
 	case e == nil || p.ID != e.Producer.ID:
 		return ErrProducerID
+	//guard:refuse Producer
 	case p.Epoch != e.Producer.Epoch || p.Epoch == exhausted:
 		return ErrFenced
 	}
