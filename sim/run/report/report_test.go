@@ -32,6 +32,7 @@ func TestASmallReport(t *testing.T) {
 	// The renderer has tests of its own, and the bytes of compressed data depend on the version of Go.
 	got := strings.Replace(whole, timeline.Assets(), "", 1)
 	got = regexp.MustCompile(`(data-chart|data-page)="[^"]*"`).ReplaceAllString(got, "$1")
+	got = guardsSection.ReplaceAllString(got, "") // it changes with every guard
 	golden := filepath.Join("testdata", "report.html")
 	if *update {
 		require.NoError(t, os.WriteFile(golden, []byte(got), 0o644))

@@ -65,6 +65,7 @@ func firstScreen(past *recorded) template.FuncMap {
 		"recorded":     func() *recorded { return past },
 		"fewSeedsNote": fewSeedsNote, "beyondPromisesNote": beyondPromisesNote,
 		"realBugsNote": func() string { return realBugsNote(past) },
+		"guardsNote":   func() string { return guardsNote }, "guardTable": guardTable,
 	}
 }
 
