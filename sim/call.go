@@ -119,6 +119,7 @@ func (inc *incarnation) finish(k uint64) {
 // library, and wrappers that every call of a kind goes through.
 var ownPrefixes = [...]string{
 	"github.com/weirmq/weir/sim.", "github.com/weirmq/weir/internal/host.", "runtime.", "io.", "bufio.",
+	"github.com/weirmq/weir/internal/lifetime.simulatedHost.",
 	"github.com/weirmq/weir/objectstore.", "github.com/weirmq/weir/wal.(*ring).",
 	"github.com/weirmq/weir/wal.writeSlot", "github.com/weirmq/weir/wal.syncParents",
 }

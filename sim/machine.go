@@ -74,6 +74,7 @@ type incarnation struct {
 	ends      []*endpoint    // open connections
 	listeners []*listener
 	handles   []*fileHandle // open files
+	debts     []*loanAccount
 }
 
 // Machine returns the machine called name, creating it, down, at the first call. The name is also its

@@ -39,6 +39,8 @@ type SlabPool struct {
 	mu   host.Mutex // guards the fields below and every slab's holds; a leaf but for lines
 	free []*Slab
 	logs []*line // woken when a slab is freed
+
+	loans [holders]host.Loans
 }
 
 // NewSlabPool takes count slabs of bytes each from the host's Disk.Memory. bytes is a multiple of
@@ -53,6 +55,10 @@ func NewSlabPool(h host.Host, count, bytes int) (*SlabPool, error) {
 	}
 	p := &SlabPool{bytes: bytes}
 	p.mu.Init(h)
+	p.loans[HolderLog].Init(h, "slabs held by a log", host.LongTerm)
+	p.loans[HolderCache].Init(h, "slabs held by the log cache", host.LongTerm)
+	p.loans[HolderUpload].Init(h, "slabs held by uploads", host.ShortTerm)
+	p.loans[HolderAnswer].Init(h, "slabs held by responses", host.ShortTerm)
 	for range count {
 		mem, err := h.Disk().Memory(bytes)
 		if err != nil {
@@ -100,7 +106,7 @@ func (p *SlabPool) take() *Slab {
 	}
 	s := p.free[len(p.free)-1]
 	p.free = p.free[:len(p.free)-1]
-	s.held[HolderLog] = 1
+	s.addHold(HolderLog)
 	return s
 }
 
@@ -148,7 +154,7 @@ func (s *Slab) Hold(k Holder) {
 	if !invariant.Holds(!s.idle(), invariant.SlabHolders) {
 		invariant.Fail(invariant.SlabHolders, "hold of kind %d on free slab %d", k, s.index)
 	}
-	s.held[k]++
+	s.addHold(k)
 }
 
 // Release takes one hold of kind k off. The last one frees the slab.
@@ -160,6 +166,7 @@ func (s *Slab) Release(k Holder) {
 		invariant.Fail(invariant.SlabHolders, "slab %d released by a holder of kind %d that has none", s.index, k)
 	}
 	s.held[k]--
+	p.loans[k].Return(1)
 	if !s.idle() {
 		return
 	}
@@ -191,8 +198,13 @@ func (s *Slab) holdIf(k Holder, life uint32) bool {
 	if s.life != life || s.idle() {
 		return false
 	}
-	s.held[k]++
+	s.addHold(k)
 	return true
+}
+
+func (s *Slab) addHold(k Holder) {
+	s.held[k]++
+	s.pool.loans[k].Borrow(1)
 }
 
 func (s *Slab) idle() bool {

@@ -139,3 +139,5 @@ type trackerHost struct {
 }
 
 func (h *trackerHost) MutexHeld(delta int) { h.held += delta }
+
+func (*trackerHost) OpenLoanAccount(string, Term) LoanAccount { return nil }

@@ -7,6 +7,8 @@ import "sync"
 // task asks for it is held by a parked task. The real host is no Tracker.
 type Tracker interface {
 	MutexHeld(delta int)
+	// OpenLoanAccount is called by Loans.Init.
+	OpenLoanAccount(pool string, term Term) LoanAccount
 }
 
 // Mutex is a lock that must not be held across a blocking call. Its zero value works; Init adds the

@@ -13,6 +13,7 @@ type Semaphore struct {
 	mu      sync.Mutex // guards the fields below; never held across a park
 	free    int64
 	waiters []*semWaiter
+	loans   Loans
 }
 
 type semWaiter struct {
@@ -22,13 +23,27 @@ type semWaiter struct {
 }
 
 // Init ties s to its host and gives it n units.
-func (s *Semaphore) Init(h Host, n int64) { s.h, s.free = h, n }
+func (s *Semaphore) Init(h Host, n int64) { s.init(h, n, ShortTerm) }
+
+// InitLongTerm is Init for units that connections or long polls hold, so that some may be taken at all times.
+func (s *Semaphore) InitLongTerm(h Host, n int64) { s.init(h, n, LongTerm) }
+
+func (s *Semaphore) init(h Host, n int64, term Term) {
+	s.h = h
+	s.free = n
+	s.loans.Init(h, "semaphore units", term)
+}
+
+func (s *Semaphore) take(n int64) {
+	s.free -= n
+	s.loans.Borrow(n)
+}
 
 // Acquire takes n units, waiting for them. It returns nil or sc.Err(), and then took nothing.
 func (s *Semaphore) Acquire(sc *Scope, n int64) error {
 	s.mu.Lock()
 	if len(s.waiters) == 0 && s.free >= n {
-		s.free -= n
+		s.take(n)
 		s.mu.Unlock()
 		return nil
 	}
@@ -57,7 +72,7 @@ func (s *Semaphore) TryAcquire(n int64) bool {
 	if len(s.waiters) > 0 || s.free < n {
 		return false
 	}
-	s.free -= n
+	s.take(n)
 	return true
 }
 
@@ -66,6 +81,7 @@ func (s *Semaphore) Release(n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free += n
+	s.loans.Return(n)
 	s.grant()
 }
 
@@ -73,7 +89,7 @@ func (s *Semaphore) grant() {
 	for len(s.waiters) > 0 && s.waiters[0].n <= s.free {
 		w := s.waiters[0]
 		s.waiters = slices.Delete(s.waiters, 0, 1)
-		s.free -= w.n
+		s.take(w.n)
 		w.granted = true
 		w.p.Unpark()
 	}

@@ -34,6 +34,7 @@ type Lifetime struct {
 	files  list.List // of *file
 	used   [][]byte
 	spare  Spare
+	loans  []host.LoanAccount // only in the simulator
 	ended  bool
 }
 
@@ -108,6 +109,10 @@ func (l *Lifetime) End(sc *host.Scope, until host.Time) (Spare, error) {
 		l.spare[len(p)] = append(l.spare[len(p)], p)
 	}
 	l.used = nil
+	for _, account := range l.loans {
+		account.Close()
+	}
+	l.loans = nil
 	return l.spare, nil
 }
 
@@ -163,6 +168,15 @@ func (h tracking) Buggify(site string) bool { return host.Buggify(h.Host, site) 
 type simulatedHost struct {
 	tracking
 	host.Tracker
+}
+
+// OpenLoanAccount implements host.Tracker. End closes the account, because it takes back the memory of all pools.
+func (h simulatedHost) OpenLoanAccount(pool string, term host.Term) host.LoanAccount {
+	account := h.Tracker.OpenLoanAccount(pool, term)
+	h.l.mu.Lock()
+	defer h.l.mu.Unlock()
+	h.l.loans = append(h.l.loans, account)
+	return account
 }
 
 // EnterWindow implements window.Observer.

@@ -16,7 +16,7 @@ type allowance struct {
 }
 
 func (a *allowance) init(h host.Host, bytes int64) {
-	a.room.Init(h, bytes)
+	a.room.InitLongTerm(h, bytes)
 	a.chargeMax = bytes - bytes/4
 }
 

@@ -134,7 +134,7 @@ func NewServer(h host.Host, cfg ServerConfig) *Server {
 	s.presence.open = map[int32]int{}
 	s.mu.Init(h)
 	s.none.Init(h, &s.mu)
-	s.tunnels.Init(h, int64(cfg.Connections/tunnelShare))
+	s.tunnels.InitLongTerm(h, int64(cfg.Connections/tunnelShare))
 	s.budgets[Bulk].arriving = transfer.NewBudget(h, cfg.RequestMemory)
 	s.budgets[Urgent].arriving = transfer.NewBudget(h, urgentMemory)
 	s.budgets[Bulk].requests.init(h, cfg.RequestMemory)
@@ -166,7 +166,7 @@ func (s *Server) register(e *endpoint) {
 		"method %d is registered twice, or after the start", e.Method)
 	invariant.Check(e.oneWay != nil || e.Handler != nil && e.Name != "", invariant.Contract,
 		"method %d is registered without a handler or a name", e.Method)
-	e.turns.Init(s.h, int64(e.Concurrency))
+	e.turns.InitLongTerm(s.h, int64(e.Concurrency))
 	s.endpoints[e.Method] = e
 }
 

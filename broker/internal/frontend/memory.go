@@ -31,7 +31,7 @@ type RequestMemory struct {
 func (m *RequestMemory) init(h host.Host, size int64) {
 	m.h, m.size, m.parts = h, size, map[tenant.Namespace]*RequestMemory{}
 	m.mu.Init(h)
-	m.all.Init(h, size)
+	m.all.InitLongTerm(h, size)
 }
 
 // For returns the part of a client's tenant, or m without one. A tenant gets three quarters of the budget. Beyond that
@@ -46,7 +46,7 @@ func (m *RequestMemory) For(client *access.Client) *RequestMemory {
 	part := m.parts[n]
 	if part == nil {
 		part = &RequestMemory{size: m.size, whole: m}
-		part.all.Init(m.h, tenantPart(m.size))
+		part.all.InitLongTerm(m.h, tenantPart(m.size))
 		m.parts[n] = part
 	}
 	return part

@@ -40,10 +40,11 @@ type Gossip struct {
 	cancel func()
 	slots  host.Semaphore
 
-	mu    host.Mutex // guards the fields below
-	seeds []string
-	asked map[string]bool // addresses with an exchange under way
-	left  bool
+	mu      host.Mutex // guards the fields below
+	seeds   []string
+	asked   map[string]bool // addresses with an exchange under way
+	left    bool
+	callers []host.Conn // that are being answered
 }
 
 var _ gossip.Membership = (*Gossip)(nil)
@@ -121,7 +122,7 @@ func (g *Gossip) Leave(sc *host.Scope) error {
 		return nil
 	}
 	defer g.view.Close()
-	defer g.cancel()
+	defer g.stop(sc)
 	g.view.Report(true)
 	group := host.NewGroup(g.h, sc)
 	for _, l := range g.view.Lives() {
@@ -236,17 +237,45 @@ func (g *Gossip) frame() []byte {
 	return appendFrame(nil, entries[:min(len(entries), gossip.MembersMax)])
 }
 
+// stop ends the tasks. One that waits for a silent caller would otherwise outlive the node.
+func (g *Gossip) stop(sc *host.Scope) {
+	g.cancel()
+	g.mu.Lock()
+	callers := slices.Clone(g.callers)
+	g.mu.Unlock()
+	for _, conn := range callers {
+		g.hangUp(conn)
+	}
+	if g.slots.Acquire(sc, answersMax) == nil { // all answers have ended
+		g.slots.Release(answersMax)
+	}
+}
+
+func (g *Gossip) hangUp(conn host.Conn) {
+	g.mu.Lock()
+	g.callers = slices.DeleteFunc(g.callers, func(c host.Conn) bool { return c == conn })
+	g.mu.Unlock()
+	conn.Close()
+}
+
 // accept is the task that answers other members.
 func (g *Gossip) accept(sc *host.Scope, ln host.Listener) {
 	defer ln.Close()
-	for g.slots.Acquire(sc, 1) == nil {
+	for {
 		conn, err := ln.Accept(sc)
 		if err != nil {
 			return
 		}
+		if g.slots.Acquire(sc, 1) != nil {
+			conn.Close()
+			return
+		}
+		g.mu.Lock()
+		g.callers = append(g.callers, conn)
+		g.mu.Unlock()
 		g.h.Go(sc, "gossip.answer", func(*host.Scope) {
 			defer g.slots.Release(1)
-			defer conn.Close()
+			defer g.hangUp(conn)
 			until := g.h.Now().Add(exchangePaces * g.pace)
 			conn.SetDeadlines(until, until)
 			if err := g.hear(conn); err != nil {

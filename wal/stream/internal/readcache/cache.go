@@ -29,6 +29,7 @@ type Cache[K comparable, V any] struct {
 	entries              map[K]*Entry[K, V]
 	pinned               int64
 	probation, protected segment
+	pins                 host.Loans
 }
 
 // segment is an LRU list of unpinned entries, newest first.
@@ -59,6 +60,7 @@ func (e *Entry[K, V]) Key() K { return e.key }
 func New[K comparable, V any](h host.Host, limit int64) *Cache[K, V] {
 	c := &Cache[K, V]{h: h, limit: limit, entries: map[K]*Entry[K, V]{}}
 	c.mu.Init(h)
+	c.pins.Init(h, "pins of a read cache", host.LongTerm)
 	return c
 }
 
@@ -79,7 +81,7 @@ func (c *Cache[K, V]) Pin(key K, size, pinLimit int64) (e *Entry[K, V], load boo
 	defer c.mu.Unlock()
 	e = c.entries[key]
 	if e != nil && e.pins > 0 {
-		e.pins++
+		e.pin()
 		return e, false
 	}
 	if e != nil {
@@ -91,10 +93,12 @@ func (c *Cache[K, V]) Pin(key K, size, pinLimit int64) (e *Entry[K, V], load boo
 	c.pinned += size
 	if e != nil {
 		e.unlist()
-		e.pins = 1
+		e.pin()
 		return e, false
 	}
-	e = &Entry[K, V]{cache: c, key: key, size: size, pins: 2} // the caller's pin and the load's
+	e = &Entry[K, V]{cache: c, key: key, size: size}
+	e.pin() // for the caller
+	e.pin() // for the load
 	c.entries[key] = e
 	c.evict()
 	return e, true
@@ -164,10 +168,16 @@ func (e *Entry[K, V]) Release(consumed bool) {
 	e.unpin()
 }
 
+func (e *Entry[K, V]) pin() {
+	e.pins++
+	e.cache.pins.Borrow(1)
+}
+
 func (e *Entry[K, V]) unpin() {
 	c := e.cache
 	defer c.evict()
 	e.pins--
+	c.pins.Return(1)
 	if e.pins > 0 {
 		return
 	}
