@@ -1,6 +1,9 @@
 package broker
 
-import "github.com/weirmq/weir/internal/peek"
+import (
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/peek"
+)
 
 // PeekPartition is for the simulator. It returns what the broker would answer about a partition if it held its lease.
 func (b *Broker) PeekPartition(topic string, n int32) peek.Partition {
@@ -13,11 +16,21 @@ func (b *Broker) PeekPartition(topic string, n int32) peek.Partition {
 
 // PeekOffsets is PeekPartition for a group's committed offsets in a topic. The function returns -1 for a partition
 // without one, and is nil if the broker would refuse.
-func (b *Broker) PeekOffsets(group, topic string) func(partition int32) int64 {
-	offsets, err := b.groups.PeekOffsets(group)
+func (b *Broker) PeekOffsets(groupID, topic string) func(partition int32) int64 {
+	offsets, err := b.groups.PeekOffsets(groupID)
 	if err != nil || b.topics.Live(topic) == nil {
 		return nil
 	}
+	return offsetsIn(topic, offsets)
+}
+
+// PeekProducerEpoch is PeekPartition for a transactional id. The epoch is -1 if its coordinator does not know the id.
+func (b *Broker) PeekProducerEpoch(transactionalID string) (epoch int16, answers bool) {
+	producer, err := b.txns.PeekProducer(transactionalID)
+	return producer.Epoch, err == nil
+}
+
+func offsetsIn(topic string, offsets []group.Offset) func(partition int32) int64 {
 	return func(partition int32) int64 {
 		for i := range offsets {
 			if offsets[i].Topic == topic && offsets[i].Partition == partition {

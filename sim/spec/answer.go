@@ -37,6 +37,7 @@ const (
 	Isolation      Promise = "Isolation"      // nothing of a transaction is visible or stable before its commit
 	Atomicity      Promise = "Atomicity"      // if any part of a transaction has committed, all have
 	ZombiesFenced  Promise = "ZombiesFenced"  // a producer that was replaced commits nothing
+	FreshEpoch     Promise = "FreshEpoch"     // a coordinator knows every producer epoch that was granted
 	FreshMetadata  Promise = "FreshMetadata"  // a linearizable read of the metadata is not stale
 	DeletedByOrder Promise = "DeletedByOrder" // only a client's request or a retention limit removes records
 )

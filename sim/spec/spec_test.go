@@ -107,3 +107,23 @@ func TestATransactionIsVisibleWholeAndOnlyAfterItsCommit(t *testing.T) {
 	require.Equal(t, Isolation, promiseOf(unknown.Stable(9)))
 	require.Equal(t, ZombiesFenced, promiseOf(unknown.Fenced()))
 }
+
+func TestACoordinatorKnowsEveryGrantedEpoch(t *testing.T) {
+	var p Producer
+	require.Nil(t, p.Current(5, None))
+	p.Grant(10, 0)
+	p.Grant(20, 3)
+	p.Grant(21, 2) // a response that arrived late
+	for name, c := range map[string]struct {
+		got  *Violation
+		want Promise
+	}{
+		"an unknown id":               {p.Current(11, None), FreshEpoch},
+		"a concurrent old epoch":      {p.Current(20, 0), ""},
+		"a later old epoch":           {p.Current(22, 2), FreshEpoch},
+		"the epoch":                   {p.Current(22, 3), ""},
+		"a bump that nobody was told": {p.Current(22, 4), ""},
+	} {
+		require.Equal(t, c.want, promiseOf(c.got), name)
+	}
+}

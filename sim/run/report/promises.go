@@ -83,6 +83,8 @@ var promises = []promise{
 		"transaction.go", 40, 46},
 	{spec.ZombiesFenced, "A producer that was replaced commits nothing.",
 		"transaction.go", 66, 72},
+	{spec.FreshEpoch, "A transaction coordinator shows or accepts no lower epoch than a producer had been granted.",
+		"producer.go", 9, 17},
 	{spec.FreshMetadata, "A broker's linearizable read of the metadata has all that any node had applied.",
 		"metadata.go", 10, 19},
 }
