@@ -58,6 +58,8 @@ func DrawCore(seed uint64) workload.Settings {
 	s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
 	s.DrawStoreContent(seed)
 	s.DrawCallFaults(seed)
+	s.DrawHeldRequests(seed)
+	s.DrawDepartures(seed)
 	s.DrawShortTimers(seed)
 	s.DrawCoreAims(workload.Stream(seed, "core aims", 0))
 	drawCoreCuts(workload.Stream(seed, "core cuts", 0), &s)
@@ -181,27 +183,36 @@ func steadily(rng *rand.Rand, gap time.Duration) (instants []time.Duration) {
 	return instants
 }
 
-// drawBrokerEvents names no node, so each event hits whichever broker then leads its partition.
+// drawBrokerEvents names no node, so each event hits whichever broker then leads its partition. In three runs of four
+// they come as fast as the cluster recovers. In the others they pile up.
 func drawBrokerEvents(rng *rand.Rand, c *workload.ClusterSettings) {
-	for _, at := range steadily(rng, coreEventGap) {
+	gap := coreEventGap
+	c.Pace = pick(rng, 0, 10, 20, 40)
+	if c.Pace > 0 {
+		gap /= 3
+	}
+	for _, at := range steadily(rng, gap) {
 		x := workload.Strike{At: at, Partition: rng.Int32N(corePartitions), After: rng.IntN(2) == 0}
 		x.Back = pick(rng, workload.Between(rng, 10*time.Millisecond, time.Second), 2*coreLease)
 		switch n := rng.IntN(20); {
-		case n < 11:
+		case n < 9:
 			x.Kind = workload.StrikeKill
 			x.Calls = rng.Uint64N(30)
-		case n < 16:
+		case n < 14:
 			x.Kind = workload.StrikeNotice
 			x.Grace = workload.Between(rng, 20*time.Millisecond, 2*time.Second)
-		case n < 18:
+		case n < 16:
 			x.Kind = workload.StrikeVanish
 			x.Back = 2 * coreLease
 		default:
 			x.Kind = workload.StrikeZombie
-			x.Grace = coreLease + time.Duration(rng.Int64N(int64(coreLease)))
-			x.Still = rng.IntN(3) == 0
-			// Only the first of these points comes on an object WAL.
+			// Most pauses outlast the failover, so that the broker wakes with state that clients know to be old.
+			x.Grace = coreLease + time.Duration(rng.Int64N(int64(3*coreLease)))
+			x.Still = rng.IntN(2) == 0
 			x.Where = pick(rng, workload.BeforeWrite, workload.BeforeWrite, workload.BeforeSync, workload.BeforeFence)
+			if slices.ContainsFunc(c.Nodes, func(n workload.ClusterNode) bool { return n.ObjectWAL }) {
+				x.Where = workload.BeforeWrite // the other points never come on an object WAL
+			}
 		}
 		c.Strikes = append(c.Strikes, x)
 	}
@@ -230,10 +241,16 @@ func keepStrikesInStorms(s *workload.Settings) {
 		if x.Kind == workload.StrikeMove {
 			return !s.AllowsMoves(x.At)
 		}
+		if x.Kind == workload.StrikeZombie { // it is shortened below
+			return coreLease >= s.StormLeft(x.At)
+		}
 		return x.Grace >= s.StormLeft(x.At)
 	})
 	for i := range c.Strikes {
 		x := &c.Strikes[i]
+		if x.Kind == workload.StrikeZombie {
+			x.Grace = min(x.Grace, s.StormLeft(x.At)-time.Millisecond)
+		}
 		x.Back = min(x.Back, s.StormLeft(x.At)-x.Grace)
 	}
 }

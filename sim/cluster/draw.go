@@ -43,6 +43,8 @@ func Draw(seed uint64) workload.Settings {
 	drawRetentionFlags(workload.Stream(seed, "retention flags", 0), &s)
 	s.DrawAims(workload.Stream(seed, "aims", 0))
 	s.DrawCallFaults(seed)
+	s.DrawHeldRequests(seed)
+	s.DrawDepartures(seed)
 	drawOutage(workload.Stream(seed, "outage", 0), &s)
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)

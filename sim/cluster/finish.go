@@ -203,7 +203,7 @@ func (r *run) stopAll() error {
 		r.faultLog.Begin(faultlog.Down, "stop", n.Name, r.w.Now())
 		n.m.Host().Go(nil, "supervisor.stop", func(sc *host.Scope) {
 			defer func() { stopping-- }() // also if the autoscaler terminates its instance meanwhile
-			if err := n.up.Stop(sc); err != nil {
+			if err := n.supervisor.Stop(sc, n.up.Stop); err != nil {
 				n.supervisor.NoteEnd(fmt.Errorf("stop: %w", err))
 			}
 		})

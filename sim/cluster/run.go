@@ -47,6 +47,7 @@ type run struct {
 	residents int        // applications that were served in spite of them
 	work      check.Work // of the checks of zones, and the events that met pending records
 	ackedEnds ackedEnds
+	pace      pace
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -69,7 +70,7 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
 	cfg.OnFault, cfg.OnKill, cfg.OnSynced, cfg.OnCall = r.onFault, r.onKill, r.onSynced, r.onCall
 	cfg.OnMetadataRead = r.onMetadataRead
-	workload.JudgeState(r.crowd, r.serving)
+	workload.JudgeState(r.crowd, r.brokers)
 	r.routing = newRouting(r, &cfg)
 	r.runner, r.w = workload.NewRunner(r.crowd, r, o, replay, cfg)
 	r.addCloud()
@@ -168,6 +169,7 @@ func (r *run) acked(op *check.Op) {
 	r.ledger.Acked(op)
 	r.holders.acked(op)
 	r.ackedEnds.note(op)
+	r.pace.acked(op)
 }
 
 // onSynced is called with what a sync made durable.

@@ -1,31 +1,33 @@
 package cluster
 
 import (
-	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/spec"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 // WorkMetadataReads counts the linearizable reads of the metadata that were judged.
 const WorkMetadataReads = "linearizable metadata reads judged"
 
-// serving yields the brokers that would confirm their ownership of a partition (rule 28). It leaves out one whose
-// clock has prolonged its lease past its fencing. The history has the fetches that such a broker does answer.
-func (r *run) serving(yield func(string, *broker.Broker) bool) {
+// brokers yields the brokers that are up.
+func (r *run) brokers(yield func(workload.RunningBroker) bool) {
 	r.newest(r.leasesNested)
 	for _, n := range r.nodes {
-		if n.up == nil || !n.Broker || n.staleLease != nil {
+		if n.up == nil || !n.Broker || n.up.Broker() == nil {
 			continue
 		}
-		epoch, leased := n.up.Lease()
-		if epoch == n.fencedEarly { // it would ask the controllers or the store first
-			continue
-		}
-		if b := n.up.Broker(); leased && b != nil && b.Log().Err() == nil && !yield(n.Name, b) {
+		if !yield(workload.RunningBroker{Broker: n.up.Broker(), Machine: n.Name, Confirms: n.confirmsOwnership()}) {
 			return
 		}
 	}
+}
+
+// confirmsOwnership reports whether the node's broker would pass its checks of ownership (rule 28). One that holds the
+// lease of a fenced epoch may or may not, since some of those checks ask the controllers or the store.
+func (n *node) confirmsOwnership() bool {
+	epoch, leased := n.up.Lease()
+	return leased && n.staleLease == nil && epoch != n.fencedEarly && n.up.Broker().Log().Err() == nil
 }
 
 // onMetadataRead holds a node's linearizable read to what any node had applied when it began.

@@ -25,7 +25,7 @@ func (r *run) planStrikes() {
 		s := &r.set.Cluster.Strikes[i]
 		r.w.After(host.Time(s.At), func() {
 			movesInCalm := s.Kind == workload.StrikeMove && !r.calm && r.set.AllowsMoves(s.At)
-			if !r.isStormy() && !movesInCalm || r.closing {
+			if !r.isStormy() && !movesInCalm || r.closing || !r.pace.admits(s, r.set.Cluster.Pace) {
 				return
 			}
 			for _, name := range r.struck(s) {

@@ -77,6 +77,9 @@ func (a *actor) loop(sc *host.Scope) {
 		if a.c.over || sc.Err() != nil {
 			break
 		}
+		if a.c.missedItsStorm(op) {
+			continue
+		}
 		a.doing = op
 		a.enterCalm(sc)
 		a.do(sc, op)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/host"
@@ -131,9 +130,10 @@ func (r *run) onKill(m *sim.Machine) {
 	})
 }
 
-// serving yields the node's broker while it would confirm that it holds its WAL (rule 28).
-func (r *run) serving(yield func(string, *broker.Broker) bool) {
-	if r.node != nil && r.usurped == 0 && !r.diskless.rivalled() && r.node.Broker().Log().Err() == nil {
-		yield(nodeMachine, r.node.Broker())
+// brokers yields the node's broker while that is up.
+func (r *run) brokers(yield func(RunningBroker) bool) {
+	if r.node != nil {
+		holdsWAL := r.usurped == 0 && !r.diskless.rivalled() && r.node.Broker().Log().Err() == nil
+		yield(RunningBroker{Broker: r.node.Broker(), Machine: nodeMachine, Confirms: holdsWAL})
 	}
 }

@@ -53,6 +53,15 @@ type Calm struct {
 // End returns when the faults resume.
 func (c Calm) End() time.Duration { return c.At + c.Settle + calmJudged + c.Moves }
 
+// calmAt returns the calm period that a time since the clients began is in.
+func (s *Settings) calmAt(at time.Duration) (calm Calm, found bool) {
+	i := slices.IndexFunc(s.Calms, func(c Calm) bool { return c.At <= at && at < c.End() })
+	if i < 0 {
+		return Calm{}, false
+	}
+	return s.Calms[i], true
+}
+
 // AllowsMoves reports whether a partition may move at a time since the clients began.
 func (s *Settings) AllowsMoves(at time.Duration) bool {
 	return !slices.ContainsFunc(s.Calms, func(c Calm) bool { return c.At <= at && at < c.End()-c.Moves })
@@ -100,6 +109,7 @@ func (c *Crowd) planCalms(calms ...Calm) {
 		sim.AddCalmPeriod(c.w, p.calmFrom, p.movesUntil)
 		c.judgedPeriods = append(c.judgedPeriods, p)
 		c.w.After(host.Time(calm.At), p.begin)
+		c.w.After(p.until-c.w.Now(), p.auditLoans)
 	}
 }
 

@@ -27,6 +27,7 @@ type wireClient struct {
 
 	period     *judgedPeriod       // the latest calm period that it has entered; may be nil
 	unanswered *unansweredRequests // nil if it closes the connection of a request that times out
+	holder     *requestHolder      // nil unless some of its requests are held
 
 	leaderRetries int // how often a read that missed its partition's leader is repeated
 
@@ -56,6 +57,7 @@ type line struct {
 	conn        host.Conn
 	correlation int32 // of the last request sent
 	answered    int32 // of the last response received
+	held        bool  // the last request sent
 
 	unacknowledged []check.Op // the batches with acks=0 that no later acknowledgement of this connection has followed
 }
@@ -111,6 +113,11 @@ func (c *wireClient) write(req kmsg.Request) error {
 	l.correlation++
 	deadline := c.h.Now() + c.patience()
 	l.conn.SetDeadlines(deadline, deadline)
+	patience := c.holder.hold(l.conn)
+	l.held = patience > 0
+	if l.held {
+		l.conn.SetDeadlines(c.h.Now().Add(patience), deadline)
+	}
 	c.buf = appendRequest(c.buf[:0], req, l.correlation, c.zone.clientID(c.id))
 	if _, err := l.conn.Write(c.buf); err != nil {
 		c.failed(req, err)
@@ -194,7 +201,12 @@ func (c *wireClient) lineTo(addr string) *line {
 // receive reads the response to req, the oldest that was sent and not received.
 func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.read(sc, req)
-	if api := kmsg.NameForKey(req.Key()); c.unanswered != nil && errors.Is(err, host.ErrTimeout) && !waitsForMembers(api) {
+	switch api := kmsg.NameForKey(req.Key()); {
+	case !errors.Is(err, host.ErrTimeout):
+	case c.line.held:
+		c.line.conn = c.holder.gaveUp(c.line.conn)
+		err = fmt.Errorf("%w: %w", errGaveUp, err)
+	case c.unanswered != nil && !waitsForMembers(api):
 		what := fmt.Sprintf("the %s of client %s to %s, which timed out at %s,", api, c.id, c.line.addr,
 			c.h.Wall().Format(time.StampMilli))
 		c.line.conn = c.unanswered.keepOpen(c.line.conn, what)

@@ -33,6 +33,8 @@
 //	online:NodeEnded     the node ends by itself only after a fault that must end it; store and network never
 //	online:RetryStorm    a put that fails is not repeated without waiting
 //	online:ProducerEpoch a transactional id keeps its producer id, and each epoch that it is granted is higher
+//	online:StaleBroker   a broker that has been replaced gives no answer from its old state
+//	online:Leak          what a process borrows from its pools comes back
 //	online:Answer        no client gets an answer that Kafka does not allow
 //	invariant:Name       the named invariants inside the node
 //	disk:Audit, fsck:…   what a power loss would leave is right, at each crash, at drawn instants and after the stop

@@ -20,7 +20,7 @@ const (
 	// remembered by the broker.
 	inFlightMax = 5
 	// idleEvery leaves an idle partition without a record for several failovers in a row.
-	idleEvery  = 100
+	idleEvery  = 50
 	largeEvery = 100
 )
 
@@ -38,7 +38,8 @@ type drawer struct {
 	rng   *rand.Rand
 	c     *Client
 	s     *Settings
-	phase int // of a client whose operations follow each other
+	at    host.Time // of the operation that is being drawn
+	phase int       // of a client whose operations follow each other
 }
 
 // drawOps draws every operation of every client: each client from a stream of its own, before anything runs.
@@ -73,13 +74,17 @@ func (d *drawer) all() []Op {
 	about := d.s.Duration / max(d.c.Think, time.Millisecond)
 	ops := make([]Op, 0, about+about/8+8)
 	for at := host.Time(0); ; {
-		at += 1 + d.upTo(2*d.c.Think)
+		at = d.nextAfter(at)
 		if d.c.Role == RoleMember && d.oneIn(25) {
 			at += d.upTo(4 * rebalanceTime)
 		}
 		if at >= host.Time(d.s.Duration) {
 			return ops
 		}
+		if d.c.LeavesAt > 0 && at >= host.Time(d.c.LeavesAt) {
+			return depart(ops)
+		}
+		d.at = at
 		op := d.one()
 		op.Client, op.At = d.c.ID, at
 		ops = append(ops, op)
@@ -114,7 +119,9 @@ func (d *drawer) one() Op {
 }
 
 func (d *drawer) partition() int32 {
-	if d.s.IdlePartitions > 0 && !d.oneIn(idleEvery) {
+	// A request in a calm period would wake an idle partition, and so repair it before it is judged.
+	isCalm := d.s.StormLeft(d.at.Sub(0)) == 0
+	if d.s.IdlePartitions > 0 && (!d.oneIn(idleEvery) || isCalm) {
 		return d.rng.Int32N(d.s.Partitions - d.s.IdlePartitions)
 	}
 	return d.rng.Int32N(d.s.Partitions)

@@ -134,7 +134,8 @@ func (r *run) Stop() error {
 	if r.node == nil {
 		return blame(oracleLiveness, "the node does not serve at the end")
 	}
-	if err := r.w.Do(r.m, func(_ host.Host, sc *host.Scope) error { return r.node.Stop(sc) }); err != nil {
+	err := r.w.Do(r.m, func(_ host.Host, sc *host.Scope) error { return r.supervisor.Stop(sc, r.node.Stop) })
+	if err != nil {
 		return blame(oracleLiveness, "the node does not stop: %w", err)
 	}
 	r.audits.audit("after the stop", true)

@@ -100,6 +100,7 @@ type callFailer struct {
 	c        *Crowd
 	settings CallFaults // zero in a replay, and after healing
 	sites    map[string]*failingSite
+	holds    map[string]callHold // by machine
 	counts   InternalCalls
 }
 
@@ -111,14 +112,19 @@ type failingSite struct {
 
 // watch adds its hooks to those of cfg.
 func (f *callFailer) watch(c *Crowd, cfg *sim.Config, replay bool) {
-	*f = callFailer{c: c, sites: map[string]*failingSite{}, counts: InternalCalls{}}
+	*f = callFailer{c: c, sites: map[string]*failingSite{}, holds: map[string]callHold{}, counts: InternalCalls{}}
 	if !replay {
 		f.settings = c.settings.CallFaults
 	}
 	onCall, onFault := cfg.OnInternalCall, cfg.OnFault
 	cfg.OnInternalCall = func(m *sim.Machine, site string) {
 		f.counts.add(site, CallCounts{Calls: 1})
-		f.inject(site)
+		if site == string(callsite.TxnEnroll) {
+			c.countEnrollment()
+		}
+		if !f.holdCall(m.Name(), site) {
+			f.inject(site)
+		}
 		if onCall != nil {
 			onCall(m, site)
 		}

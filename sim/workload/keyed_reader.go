@@ -88,6 +88,9 @@ func (k *keyedRun) settle() error {
 	if k.history == nil {
 		return nil
 	}
+	if err := k.writeSteadily(); err != nil {
+		return err
+	}
 	deadline := k.c.w.Now() + compactionTakes
 	for partition, attempt := int32(0), 0; partition < keyedPartitions; attempt++ {
 		var left string
@@ -115,6 +118,32 @@ func (k *keyedRun) settle() error {
 		}
 	}
 	return nil
+}
+
+// writeSteadily writes and reads one partition for longer than delete.retention.ms. Writers that faults have held up
+// catch up in one burst, and tombstones of one age would never show a young one that expires with an old one.
+func (k *keyedRun) writeSteadily() error {
+	const cleaningsTake = 2 * time.Second
+	if k.deleteRetention <= cleaningsTake || k.deleteRetention > time.Minute {
+		return nil
+	}
+	return k.c.eventually("write to "+keyedTopic, func(a *actor, sc *host.Scope) error {
+		for until := k.c.w.Now().Add(k.deleteRetention + cleaningsTake); k.c.w.Now() < until; {
+			k.write(a, sc, &Op{Pick: uint64(len(k.history.Writes)), Batches: []Batch{{Records: make([]int, 8)}}})
+			reads, err := k.scan(a, sc, 0)
+			for _, read := range reads {
+				read.Last = false // more records follow
+				k.history.Reads = append(k.history.Reads, read)
+			}
+			if err != nil {
+				return err
+			}
+			if err := a.h.Sleep(sc, time.Second); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // leftOver describes a record of a scan that should soon be removed, or returns "".

@@ -34,6 +34,8 @@ func (s *Settings) validate() error {
 		return errors.New("duration_ns and partitions must be positive")
 	case s.IdlePartitions < 0 || s.IdlePartitions >= s.Partitions:
 		return errors.New("idle_partitions must not be negative, and must be below partitions")
+	case s.HeldPercent < 0 || s.HeldPercent > 100:
+		return errors.New("held_percent must be between 0 and 100")
 	case s.Overtime < 0:
 		return errors.New("overtime_ns must not be negative")
 	case min(n.Memory, int64(n.SlabBytes), n.WALCapacity, n.MetaBytes) <= 0:

@@ -376,6 +376,7 @@ func (a *actor) judgeProduce(s *sending, p *kmsg.ProduceResponseTopicPartition, 
 		s.ended = true
 		return
 	}
+	s.Code = p.ErrorCode // a batch that fails has that of its last attempt
 	switch p.ErrorCode {
 	case 0:
 		s.Offset = p.BaseOffset

@@ -78,7 +78,7 @@ func newRun(o Options, p *Plan, replay bool) *run {
 		}
 	}
 	r.beforeCheck = r.leaveOutWhatIsLost
-	r.stateJudge.serving = r.serving
+	r.stateJudge.brokers = r.brokers
 	cfg := sim.Config{Usurp: r.usurp, Spare: r.spare}
 	cfg.OnFault, cfg.OnCall, cfg.OnKill = r.onFault, r.onCall, r.onKill
 	cfg.OnSynced = func(v *sim.Volume, path string, off int64, b []byte) {

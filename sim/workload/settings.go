@@ -24,7 +24,8 @@ type Settings struct {
 	SmallWorld []string `json:"small_world,omitempty"`
 	// Core marks the settings of a core seed, which cluster.DrawCore draws.
 	Core bool `json:"core,omitempty"`
-	// IdlePartitions is how many partitions, counted from the last, get only one in idleEvery of their operations.
+	// IdlePartitions is how many partitions, counted from the last, get only one in idleEvery of their operations, and
+	// none in a calm period.
 	IdlePartitions int32 `json:"idle_partitions,omitempty"`
 	// Calms are a cluster's calm periods, in the order of time.
 	Calms []Calm `json:"calms,omitempty"`
@@ -44,6 +45,8 @@ type Settings struct {
 	HungPuts int `json:"hung_puts,omitempty"` // one in so many PUTs of an object WAL hangs, in a run that is no replay
 
 	CallFaults CallFaults `json:"call_faults,omitzero"`
+	// HeldPercent of the clients' requests are held until their senders have given up.
+	HeldPercent int `json:"held_percent,omitempty"`
 
 	ShortTimers map[string]time.Duration `json:"short_timers_ns,omitempty"` // see sim.Config
 
@@ -153,6 +156,9 @@ type Client struct {
 	Trims      bool          `json:"trims,omitempty"` // it also deletes records, even of open transactions
 
 	Contends bool `json:"contends,omitempty"` // every transaction or read uses the first transactional partition
+
+	// LeavesAt is when it stops for good, without ending its transaction or leaving its group; 0 = it stays.
+	LeavesAt time.Duration `json:"leaves_at_ns,omitempty"`
 
 	Pick uint64 `json:"pick,omitempty"` // seeds the settings of a feature's client and of its topics
 }

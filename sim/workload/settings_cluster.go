@@ -15,7 +15,10 @@ type ClusterSettings struct {
 	Gossip  bool          `json:"gossip,omitempty"`
 	Hints   bool          `json:"hints,omitempty"` // clients go where an answer says that the leader is
 	Strikes []Strike      `json:"strikes,omitempty"`
-	Frozen  []Frozen      `json:"frozen,omitempty"`
+	// Pace, unless 0, skips a strike at a partition's leader until clients have had so many acknowledgements since the
+	// last one, including one from that partition.
+	Pace   int      `json:"pace,omitempty"`
+	Frozen []Frozen `json:"frozen,omitempty"`
 	// Cloud is how a provider behaves that gives each volume to one machine at a time; nil: every machine reaches all.
 	Cloud *sim.CloudConfig `json:"cloud,omitempty"`
 	// Zones binds each of the cloud's volumes to the rack of the node that created it.

@@ -97,6 +97,9 @@ func (c *Crowd) Repeats(from, to string, message []byte) bool { return c.repeats
 // Create creates the judged topic.
 func (c *Crowd) Create() error {
 	err := c.createTopic()
+	if err == nil && c.settings.Core && len(c.settings.clientsIn(RoleTransactor)) > 0 {
+		err = c.prepareTransactions()
+	}
 	c.began = c.w.Now()
 	return err
 }

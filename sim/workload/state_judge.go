@@ -15,6 +15,8 @@ const (
 	oracleState = "online:State"
 	// observerID is the client of the ends that the stateJudge adds to the history.
 	observerID = 99
+	// judgedProducers bounds the work of each acknowledgement, because producers retire their ids.
+	judgedProducers = 8
 
 	// WorkStateAnswers counts the answers that brokers would have given, and that were judged.
 	WorkStateAnswers = "answers of brokers judged at acknowledgements"
@@ -23,14 +25,16 @@ const (
 var judgedGroups = []string{groupName, memberGroup}
 
 // stateJudge holds every broker to the specification at each acknowledgement. Clients ask few brokers, at few moments,
-// so most stale states would otherwise pass unseen. It only looks, and so changes nothing in a run.
+// so most stale states would otherwise pass unseen. It looks at the state of a broker that would answer from it, which
+// changes nothing in a run. Any other broker is asked if its state is stale; see askIfStale.
 type stateJudge struct {
-	c *Crowd
-	// serving yields the brokers that would answer now, with the names of their machines.
-	serving iter.Seq2[string, *broker.Broker]
+	c       *Crowd
+	brokers iter.Seq[RunningBroker]
 
 	partitions []*toldPartition
 	offsets    []*toldOffset
+	producers  []*toldProducer // the latest judgedProducers transactional ids
+	askedAt    map[question]host.Time
 	// withdrawn are the stale answers since a fault destroyed the only copy of something. Only the end of the run shows
 	// whether what they lack is damaged.
 	withdrawn []staleAnswer
@@ -48,14 +52,27 @@ type toldOffset struct {
 	told spec.Offset
 }
 
+type toldProducer struct {
+	id   string
+	told spec.Producer
+}
+
+// RunningBroker is the broker of a node that is up.
+type RunningBroker struct {
+	*broker.Broker
+	Machine string
+	// Confirms says that it would confirm its ownership now (rule 28), and so answer from the state that it has.
+	Confirms bool
+}
+
 type staleAnswer struct {
 	check.Partition
 	missing spec.Span
 	err     error
 }
 
-// JudgeState has the state of the brokers judged that serving yields: all that would answer a request now.
-func JudgeState(c *Crowd, serving iter.Seq2[string, *broker.Broker]) { c.stateJudge.serving = serving }
+// JudgeState has the state of a cluster's brokers judged.
+func JudgeState(c *Crowd, brokers iter.Seq[RunningBroker]) { c.stateJudge.brokers = brokers }
 
 func (j *stateJudge) partition(p check.Partition) *toldPartition {
 	i := slices.IndexFunc(j.partitions, func(t *toldPartition) bool { return t.Partition == p })
@@ -85,6 +102,17 @@ func (j *stateJudge) tell(p check.Partition, marks spec.Marks) {
 	t := j.partition(p)
 	t.toldAt = j.c.w.Now()
 	t.told.Tell(int64(t.toldAt), marks, 0)
+}
+
+// granted notes that a producer has received an epoch.
+func (j *stateJudge) granted(id string, epoch int16) {
+	i := slices.IndexFunc(j.producers, func(t *toldProducer) bool { return t.id == id })
+	if i < 0 {
+		j.producers = append(j.producers[max(0, len(j.producers)-judgedProducers+1):], &toldProducer{id: id})
+		i = len(j.producers) - 1
+	}
+	j.producers[i].told.Grant(int64(j.c.w.Now()), epoch)
+	j.judge()
 }
 
 // sent notes a request to commit an offset. It returns nil for an offset that is not judged.
@@ -119,23 +147,36 @@ func (j *stateJudge) recorded(op *check.Op, commit *spec.Commit) {
 
 // judge asks every broker about everything that clients have learned of.
 func (j *stateJudge) judge() {
-	if j.serving == nil || j.c.sealed {
+	if j.brokers == nil || j.c.sealed {
 		return
 	}
-	for name, b := range j.serving {
-		for _, t := range j.partitions {
-			answers := b.PeekPartition(t.Topic, t.Index)
-			j.judgeMarks(name, "a Fetch", t, answers.Fetch)
-			j.judgeMarks(name, "a ListOffsets", t, answers.ListOffsets)
-			j.addToHistory(t, answers.ListOffsets.HighWatermark)
+	for b := range j.brokers {
+		if b.Confirms {
+			j.judgeState(b)
+		} else {
+			j.askIfStale(b)
 		}
-		for _, group := range judgedGroups {
-			offsetOf := b.PeekOffsets(group, topicName)
-			for _, t := range j.offsets {
-				if offsetOf != nil && t.Group == group {
-					j.judgeOffset(name, t, offsetOf(t.Index))
-				}
+	}
+}
+
+func (j *stateJudge) judgeState(b RunningBroker) {
+	for _, t := range j.partitions {
+		answers := b.PeekPartition(t.Topic, t.Index)
+		j.judgeMarks(b.Machine, "a Fetch", t, answers.Fetch)
+		j.judgeMarks(b.Machine, "a ListOffsets", t, answers.ListOffsets)
+		j.addToHistory(t, answers.ListOffsets.HighWatermark)
+	}
+	for _, group := range judgedGroups {
+		offsetOf := b.PeekOffsets(group, topicName)
+		for _, t := range j.offsets {
+			if offsetOf != nil && t.Group == group {
+				j.judgeOffset(b.Machine, t, offsetOf(t.Index))
 			}
+		}
+	}
+	for _, t := range j.producers {
+		if epoch, answers := b.PeekProducerEpoch(t.id); answers {
+			j.judgeEpoch(b.Machine, t, epoch)
 		}
 	}
 }
@@ -143,12 +184,16 @@ func (j *stateJudge) judge() {
 // afterAllAnswers is the time of a request that follows every answer so far, including those of this instant.
 func (j *stateJudge) afterAllAnswers() spec.Time { return int64(j.c.w.Now()) + 1 }
 
+func marksOf(shown peek.Marks) spec.Marks {
+	return spec.Marks{Start: shown.LogStart, Stable: shown.LastStable, End: shown.HighWatermark}
+}
+
 func (j *stateJudge) judgeMarks(machine, request string, t *toldPartition, shown peek.Marks) {
 	if shown == peek.Refused {
 		return
 	}
 	j.c.exercised.Add(WorkStateAnswers, 1)
-	marks := spec.Marks{Start: shown.LogStart, Stable: shown.LastStable, End: shown.HighWatermark}
+	marks := marksOf(shown)
 	v := marks.Ordered(spec.None, false)
 	if v == nil {
 		v = t.told.Fresh(j.afterAllAnswers(), marks)
@@ -169,6 +214,13 @@ func (j *stateJudge) judgeOffset(machine string, t *toldOffset, offset int64) {
 	if v := t.told.Read(j.afterAllAnswers(), j.afterAllAnswers(), offset); v != nil {
 		j.c.fail(oracleState, "%s would answer an OffsetFetch of group %s for %s wrongly: %w", machine, t.Group,
 			t.Partition, v)
+	}
+}
+
+func (j *stateJudge) judgeEpoch(machine string, t *toldProducer, epoch int16) {
+	j.c.exercised.Add(WorkStateAnswers, 1)
+	if v := t.told.Current(j.afterAllAnswers(), epoch); v != nil {
+		j.c.fail(oracleState, "%s would describe transactional id %s wrongly: %w", machine, t.id, v)
 	}
 }
 

@@ -116,7 +116,7 @@ func (s *Supervisor) StopWithin(sc *host.Scope, timeout time.Duration, stop func
 	h := s.Machine.Host()
 	limit, cancel := sc.Child(h.Now().Add(timeout))
 	s.Crowd.faultLog.Begin(faultlog.Down, "stop", s.Machine.Name(), s.Crowd.w.Now())
-	err := stop(limit)
+	err := s.Stop(limit, stop)
 	cancel()
 	// sc does not tell whether the process has died, because it may end with the task that started the node.
 	if s.Machine.Host() != h {

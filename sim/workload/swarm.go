@@ -62,6 +62,8 @@ func Draw(seed uint64) Settings {
 	s.DrawLosses(seed)
 	s.DrawAims(stream(seed, "aims", 0))
 	s.DrawCallFaults(seed)
+	s.DrawHeldRequests(seed)
+	s.DrawDepartures(seed)
 	s.DrawOutage(stream(seed, "outage", 0), 6)
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/check"
 )
 
@@ -89,7 +90,11 @@ func (s *Settings) DrawTransactions(rng *rand.Rand) bool {
 			s.Clients = append(s.Clients, c)
 		}
 	}
-	add(RoleTransactor, 41, 2+rng.IntN(2), 400*time.Millisecond)
+	transactors := 2 + rng.IntN(2)
+	if s.Core { // in a storm, most of them wait for a broker that is down
+		transactors = 5
+	}
+	add(RoleTransactor, 41, transactors, 400*time.Millisecond)
 	add(RoleTransformer, 46, 1+rng.IntN(2), 500*time.Millisecond)
 	add(RoleCommittedReader, 51, 2, 120*time.Millisecond)
 	s.Clients[len(s.Clients)-1].Trims = rng.IntN(3) == 0
@@ -120,7 +125,37 @@ func (d *drawer) transact() Op {
 	if d.c.Contends {
 		op.Batches[len(op.Batches)-1].Partition = 0
 	}
+	if d.isInStorm() {
+		// A patient producer spends a whole storm on one transaction. This one gives up and takes a new id, which may
+		// have a coordinator that is up.
+		op.Patience = host.Time(50*time.Millisecond) + d.upTo(250*time.Millisecond)
+		op.Retries = pick(d.rng, 0, 1, 3)
+		op.Retire = op.Retire || d.oneIn(3)
+	}
 	return op
+}
+
+// isInStorm reports whether the operation that is being drawn falls between the calm periods of a run that has some.
+func (d *drawer) isInStorm() bool { return len(d.s.Calms) > 0 && d.s.StormLeft(d.at.Sub(0)) > 0 }
+
+// nextAfter draws when the operation after one at some time begins. Transactions crowd into the storms. In a calm
+// period they are sparse enough that one which fails to wake a consumer is not covered up by the next.
+func (d *drawer) nextAfter(at host.Time) host.Time {
+	const stormThink, calmSlowdown = 150 * time.Millisecond, 12
+	if len(d.s.Calms) == 0 || d.c.Role != RoleTransactor && d.c.Role != RoleTransformer {
+		return at + 1 + d.upTo(2*d.c.Think)
+	}
+	if calm, isCalm := d.s.calmAt(at.Sub(0)); isCalm {
+		return min(at+1+d.upTo(2*calmSlowdown*d.c.Think), host.Time(calm.End()))
+	}
+	return at + 1 + d.upTo(2*min(d.c.Think, stormThink))
+}
+
+// missedItsStorm reports whether an operation is a transaction that was meant for a storm which has ended. Its producer
+// skips it, because catching up would only repeat what works.
+func (c *Crowd) missedItsStorm(op *Op) bool {
+	left := c.settings.StormLeft(op.At.Sub(0))
+	return op.Kind == OpTransact && len(c.settings.Calms) > 0 && left > 0 && c.w.Now() >= c.began.Add(op.At.Sub(0)+left)
 }
 
 func (d *drawer) readCommitted() Op {

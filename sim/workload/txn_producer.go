@@ -24,6 +24,7 @@ type transactor struct {
 	name    string // the transactional id
 	current producerSession
 	retries int
+	retired int            // how many ids it has left
 	delayed []kmsg.Request // of an earlier producer epoch; they arrive during the next transaction
 	// withheld is a produce that is first sent after its transaction. It is among the delayed requests, and a
 	// successor of its producer has got a new epoch.
@@ -91,12 +92,16 @@ func (t *transactor) granted(earlier *producerEpoch, p producerEpoch) producerSe
 	if err := t.c.epochs.add(t.name, earlier, p); err != nil {
 		t.c.Fail(oracleEpoch, "%w", err)
 	}
+	t.c.stateJudge.granted(t.name, p.epoch)
 	return producerSession{p.id, p.epoch, map[check.Partition]int32{}, true}
 }
 
 // transact runs one transaction and reports whether its commit was acknowledged.
 func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 	t.retries = op.Retries
+	if op.Retire && t.client.Role == RoleTransactor {
+		defer t.retire()
+	}
 	if !t.current.usable && !t.initSession(sc, &t.current) {
 		return false
 	}
@@ -132,10 +137,14 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 		_ = t.h.Sleep(sc, op.Pause.Sub(0)/4) // before or after the markers
 		x.deliverLate(sc, op.Late)
 	}
-	if op.Retire && t.client.Role == RoleTransactor {
-		t.name, t.current = fmt.Sprint("txn-", t.client.ID, "-", x.index), noSession
-	}
 	return x.record().Commit == check.OK
+}
+
+// retire leaves the transactional id for good.
+func (t *transactor) retire() {
+	t.retired++
+	t.name = fmt.Sprint("txn-", t.client.ID, "-", t.retired)
+	t.current = noSession
 }
 
 func (x *transaction) record() *check.Txn { return &x.c.history.Transactions.Txns[x.index] }

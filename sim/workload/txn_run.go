@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,6 +29,21 @@ func (a *actor) createTxnTopics(sc *host.Scope) bool {
 		}
 	}
 	return created
+}
+
+// prepareTransactions creates the topics and the coordinators' log before a core seed's first storm. Its producers
+// would otherwise spend most of that storm on them.
+func (c *Crowd) prepareTransactions() error {
+	return c.w.Do(c.w.Machine(adminMachine), func(h host.Host, sc *host.Scope) error {
+		a := c.newActor(h, progressID)
+		defer a.wire.drop()
+		t := newTransactor(a, &Client{ID: progressID, TxnTimeout: time.Second})
+		t.retries = retriesMax
+		if a.createTxnTopics(sc) {
+			t.initSession(sc, &t.current) // if it fails, the producers try again
+		}
+		return nil
+	})
 }
 
 // commitTransactions requires that every transactional id can commit on every partition.
@@ -115,5 +131,18 @@ func (a *actor) readTxnLog(sc *host.Scope, log *check.TxnLog, hangsAt host.Time)
 			return fmt.Errorf("the fetch at offset %d of %d returned nothing", at, read.LastStable)
 		}
 		at = read.To
+	}
+}
+
+// The enrollments that transaction coordinators have served, and those of them that fell into a storm of faults.
+const (
+	WorkEnrollments       = "enrollments in transactions"
+	WorkStormyEnrollments = "enrollments in transactions during storms"
+)
+
+func (c *Crowd) countEnrollment() {
+	c.exercised.Add(WorkEnrollments, 1)
+	if !c.isCalm() && c.healedAt == 0 {
+		c.exercised.Add(WorkStormyEnrollments, 1)
 	}
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -62,6 +63,9 @@ func (a *actor) call(sc *host.Scope, req kmsg.Request, retries int) (x exchange)
 		}
 		if p := a.wire.period; x.code == codeConcurrentTxns && x.attempts > retriesMax && p.lasts() && began >= p.from {
 			p.fail("the previous transaction of client %d does not end", a.id)
+		}
+		if errors.Is(err, errGaveUp) { // the held request then meets the abort, or the next transaction
+			return x
 		}
 		if !slices.Contains(retriableCodes, x.code) || x.attempts > retries || a.h.Sleep(sc, backoff) != nil {
 			return x

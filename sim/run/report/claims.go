@@ -82,11 +82,21 @@ var logClaims = []claim{{
 }, {
 	ID: "state", Title: "No broker would give a stale answer", Checker: "Specification",
 	Method: "At each acknowledgement, what every serving broker would answer must satisfy the specification, " +
-		"and so must each linearizable read of the metadata.",
-	Checkers: []string{"online:State"},
+		"and so must each linearizable read of the metadata. A broker that has been replaced is asked from within.",
+	Checkers: []string{"online:State", "online:StaleBroker"},
 	Unit:     "answers", checked: work(workload.WorkStateAnswers),
-	faults:  []faultClass{crashes, network, pauses},
-	mutants: []mutant.ID{"former-leader-serves", "metadata-read-stale"},
+	faults: []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{
+		"former-leader-serves", "metadata-read-stale", "replaced-leader-lists-end", "replaced-coordinator-verifies",
+	},
+}, {
+	ID: "loans", Title: "What is borrowed comes back", Checker: "Counts of loans",
+	Method: "A node that has stopped must hold no unit of a semaphore, no slab and no pin of a cache. In a calm period, " +
+		"each pool that lends for one operation must be whole at some moment.",
+	Checkers: []string{"online:Leak"},
+	Unit:     "audits", checked: work(workload.WorkLoanAudits),
+	faults:  []faultClass{crashes, disks, network, store},
+	mutants: []mutant.ID{"enrollment-keeps-slot"},
 }, {
 	ID: "calm", Title: "Service is whole again after a storm of faults", Checker: "Calm periods",
 	Method: "Once a calm period has settled, no connection may close and no request may be refused or left unanswered. " +

@@ -24,7 +24,7 @@ var claimGroups = []claimGroup{
 		[]string{"queues", "mqtt", "amqp", "rocketmq", "remoting", "half-messages", "interop", "delivery"}},
 	{"access", "Tenants", []string{"tenants", "tenant-protocols"}},
 	{"operations", "Scaling, network cuts and zones",
-		[]string{"calm", "scale-in", "service", "zones", "locality", "zone-loss"}},
+		[]string{"calm", "loans", "scale-in", "service", "zones", "locality", "zone-loss"}},
 }
 
 // assessedGroup is a group with the evidence for its claims.

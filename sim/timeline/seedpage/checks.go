@@ -196,6 +196,10 @@ var meanings = map[string]meaning{
 		"A broker acknowledged a batch, but had lost an earlier one with acks=0 of the same connection", "", nil},
 	"online:State": {
 		"A broker would answer with a state that contradicts what clients were already told", "", []int{28}},
+	"online:StaleBroker": {
+		"A broker that had been replaced answered a request from its old state", "", []int{28}},
+	"online:Leak": {
+		"A node did not return memory or a slot that it had borrowed", "", nil},
 	"online:Answer": {
 		"A client got a response that no correct broker may give", "", nil},
 	"online:FenceWord": {
