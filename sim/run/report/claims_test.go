@@ -84,7 +84,8 @@ func passing() *Evidence {
 		},
 	}
 	work := append(workload.RequiredWork(true), workload.WorkEmptyStarts, workload.WorkObjectsPutBack, interop.WorkTenants,
-		zonalstores.WorkCommits, workload.WorkStateAnswers, workload.WorkCalmPeriods, workload.WorkServedAfterLoss)
+		zonalstores.WorkCommits, workload.WorkStateAnswers, workload.WorkCalmPeriods, workload.WorkServedAfterLoss,
+		workload.WorkLoanAudits)
 	for _, name := range work {
 		seed.Work.Add(name, 1)
 	}
