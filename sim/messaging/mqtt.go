@@ -39,6 +39,7 @@ const (
 const (
 	OpMQTTPublish   workload.OpKind = "mqtt-publish"
 	OpMQTTSubscribe workload.OpKind = "mqtt-subscribe" // or unsubscribe
+	OpMQTTReceive   workload.OpKind = "mqtt-receive"   // no seed draws it; plans use it to connect and wait
 	OpMQTTLeave     workload.OpKind = "mqtt-leave"     // with or without DISCONNECT, and with messages under way
 	OpMQTTTakeOver  workload.OpKind = "mqtt-take-over" // the device connects again and leaves its connection open
 	OpMQTTRetain    workload.OpKind = "mqtt-retain"
@@ -59,7 +60,7 @@ func mqttFeature() workload.Feature {
 		Name:  "mqtt",
 		Roles: mqttRoles,
 		Ops: []workload.OpKind{
-			OpMQTTPublish, OpMQTTSubscribe, OpMQTTLeave, OpMQTTTakeOver, OpMQTTRetain, OpMQTTConsume,
+			OpMQTTPublish, OpMQTTSubscribe, OpMQTTReceive, OpMQTTLeave, OpMQTTTakeOver, OpMQTTRetain, OpMQTTConsume,
 		},
 		Topics: []string{mqttTopic, "mqtt.retained", sessionsTopic, sessionsTopic},
 		Work: []string{
