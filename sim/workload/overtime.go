@@ -89,11 +89,6 @@ func operationsOf(c *Crowd) (done, least int) {
 // Working reports whether a client at the core has operations left.
 func Working(c *Crowd) bool { return c.running > 0 && !c.over }
 
-// overdue reports whether clients should start no further wait, because it would only lengthen the run.
-func overdue(c *Crowd) bool {
-	return c.aimer.healed && c.w.Now() > c.healedAt.Add(5*time.Second)
-}
-
 // produceOn has a producer repeat its operations until enough batches are acknowledged. They can all fail while the
 // broker is down.
 func produceOn(sc *host.Scope, a *actor) {
