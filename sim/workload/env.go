@@ -15,7 +15,6 @@ import (
 const (
 	OracleAcked      = oracleAcked
 	OracleAnswer     = oracleAnswer
-	OracleLiveness   = oracleLiveness
 	OracleCompaction = oracleCompaction
 )
 

@@ -7,11 +7,10 @@ import (
 
 // The reason codes that clients tell apart.
 const (
-	CodeFailure       byte = 0x80 // every higher code is a failure too
-	CodeUnavailable   byte = 0x88
-	CodeServerBusy    byte = 0x89
-	CodeTakenOver     byte = 0x8e
-	CodeQuotaExceeded byte = 0x97
+	CodeFailure     byte = 0x80 // every higher code is a failure too
+	CodeUnavailable byte = 0x88
+	CodeServerBusy  byte = 0x89
+	CodeTakenOver   byte = 0x8e
 )
 
 // Packet is a packet that a server sends. The fields that its type lacks are zero.

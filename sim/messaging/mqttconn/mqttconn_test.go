@@ -49,7 +49,7 @@ func TestTheServersPacketsAreDecoded(t *testing.T) {
 	}{
 		"CONNACK":    {"\x20\x03\x01\x00\x00", Packet{SessionPresent: true}},
 		"PUBACK":     {"\x40\x02\x00\x07", Packet{ID: 7}},
-		"PUBREC":     {"\x50\x03\x00\x07\x97", Packet{ID: 7, Code: CodeQuotaExceeded}},
+		"PUBREC":     {"\x50\x03\x00\x07\x97", Packet{ID: 7, Code: 0x97}},
 		"SUBACK":     {"\x90\x04\x00\x07\x00\x01", Packet{ID: 7, Code: 1}},
 		"PINGRESP":   {"\xd0\x00", Packet{}},
 		"DISCONNECT": {"\xe0\x01\x8e", Packet{Code: CodeTakenOver}},

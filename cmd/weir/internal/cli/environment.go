@@ -27,7 +27,7 @@ var foreignVariable = regexp.MustCompile(`^WEIR_(` + strings.Join([]string{
 	// A --volumes-exec program gets these, and may run weir.
 	`(CLUSTER_ID|BROKER_ID|BROKER_EPOCH|WAL_GENERATION|VOLUME_ID|VOLUMES_TIMEOUT_SECONDS)=`,
 	// The test suites pass these on to the processes that they start.
-	`(BIN|RELEASE_BIN|VERSITYGW|JAVA_CLIENT|REAL_JSON|MUTANT|MUTATION|MUTATION_TRACE|SIM_\w+)=`,
+	`(BIN|RELEASE_BIN|VERSITYGW|JAVA_CLIENT|REAL_JSON|MUTANT|SIM_\w+)=`,
 }, "|") + `)`)
 
 // CheckVariables refuses a WEIR_ variable in environ that is a near miss of one that the command reads: it would leave
