@@ -277,7 +277,7 @@ verify-stock-clients: ## verify: stock Go clients and their consumer groups in t
 	cd jepsen/clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 	cd jepsen/clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 
-verify-typical-bugs: ## verify: the default seeds find the bug of each of a dozen small applications, and pass its fix
+verify-typical-bugs: ## verify: the first 20 seeds find the bug of each of a dozen small applications, and pass its fix
 	cd jepsen/clients && $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./typicalbugs
 
 verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 25 and Maven)
