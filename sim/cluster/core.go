@@ -24,6 +24,9 @@ const (
 	coreLagGap   = 2 * time.Second
 	// coreCalmMoves lets a request that a move has forgotten time out before the faults resume.
 	coreCalmMoves = 5 * time.Second
+
+	offsetsTopic      = "__consumer_offsets"
+	transactionsTopic = "__transaction_state"
 )
 
 // RunCore runs one core seed: see DrawCore.
@@ -64,6 +67,7 @@ func DrawCore(seed uint64) workload.Settings {
 	s.DrawCoreAims(workload.Stream(seed, "core aims", 0))
 	drawCoreCuts(workload.Stream(seed, "core cuts", 0), &s)
 	drawBrokerEvents(workload.Stream(seed, "core events", 0), s.Cluster)
+	drawCoordinatorPauses(workload.Stream(seed, "core coordinators", 0), &s)
 	drawRefusals(workload.Stream(seed, "core refusals", 0), s.Cluster)
 	drawSteadyMoves(workload.Stream(seed, "core moves", 0), &s)
 	keepStrikesInStorms(&s)
@@ -218,6 +222,23 @@ func drawBrokerEvents(rng *rand.Rand, c *workload.ClusterSettings) {
 	}
 }
 
+// drawCoordinatorPauses ends each storm with a pause of a coordinator that outlasts its failover, so that clients go on
+// while that broker keeps its old state. Earlier in the storm, it would hold up most of the storm's transactions.
+func drawCoordinatorPauses(rng *rand.Rand, s *workload.Settings) {
+	const pause = 3 * coreLease
+	for _, calm := range s.Calms {
+		x := workload.Strike{
+			At: calm.At - pause, Kind: workload.StrikeZombie, Where: workload.BeforeWrite,
+			Grace: pause, Still: rng.IntN(2) == 0, Topic: offsetsTopic, Partition: workload.GroupPartition(),
+		}
+		if s.Has(workload.RoleTransactor) && rng.IntN(3) > 0 {
+			x.Topic = transactionsTopic
+			x.Partition = rng.Int32N(1 << 10)
+		}
+		s.Cluster.Strikes = append(s.Cluster.Strikes, x)
+	}
+}
+
 // drawSteadyMoves gives one move in four to a coordinator or a transactional partition.
 func drawSteadyMoves(rng *rand.Rand, s *workload.Settings) {
 	c := s.Cluster
@@ -227,7 +248,7 @@ func drawSteadyMoves(rng *rand.Rand, s *workload.Settings) {
 			At: at, Kind: workload.StrikeMove, Nodes: []string{pick(rng, brokers...)}, Partition: rng.Int32N(corePartitions),
 		}
 		if rng.IntN(4) == 0 {
-			x.Topic = pick(rng, workload.PaymentsTopic, workload.BalancesTopic, "__transaction_state", "__consumer_offsets")
+			x.Topic = pick(rng, workload.PaymentsTopic, workload.BalancesTopic, transactionsTopic, offsetsTopic)
 			x.Partition = rng.Int32N(1 << 10)
 		}
 		c.Strikes = append(c.Strikes, x)

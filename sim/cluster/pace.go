@@ -30,7 +30,8 @@ func (p *pace) admits(s *workload.Strike, least int) bool {
 	if least == 0 || len(s.Nodes) > 0 || s.Kind == workload.StrikeSplit || s.Kind == workload.StrikeRot {
 		return true
 	}
-	if p.acknowledgements < least || !p.served[s.Partition] {
+	hitsCoordinator := s.Topic != "" // that comes only once in a storm
+	if !hitsCoordinator && (p.acknowledgements < least || !p.served[s.Partition]) {
 		return false
 	}
 	*p = pace{}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -119,7 +118,7 @@ func (r *run) strike(s *workload.Strike, n *node) {
 			r.crowd.Reassign(s.Partition, n.ID, func() { r.counts.Moves++ })
 			return
 		}
-		r.move(n, cmp.Or(s.Topic, workload.Topic), s.Partition)
+		r.move(n, s.Topic, s.Partition)
 	case workload.StrikeDrain:
 		r.drain(n)
 	}
@@ -221,8 +220,8 @@ func (r *run) move(n *node, topic string, partition int32) {
 	var cmd *metadatapb.Command
 	pending := false
 	asker.Metadata().Read(func(s *metadata.State) {
-		t, _ := s.TopicByName(topic)
-		if p, ok := s.Partition(t.ID, partition%int32(max(1, len(t.Streams)))); ok && p.Owned && p.Owner != n.ID {
+		p, ok := partitionIn(s, topic, partition)
+		if ok && p.Owned && p.Owner != n.ID {
 			cmd = &metadatapb.Command{Body: &metadatapb.Command_BeginMove{BeginMove: &metadatapb.BeginMove{
 				Stream: p.Stream, LeaderEpoch: p.LeaderEpoch, To: &n.ID,
 			}}}

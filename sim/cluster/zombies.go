@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -62,8 +63,7 @@ func (r *run) struck(s *workload.Strike) []string {
 	}
 	var list []string
 	r.newest(func(state *metadata.State) {
-		t, _ := state.TopicByName(workload.Topic)
-		p, ok := state.Partition(t.ID, s.Partition)
+		p, ok := partitionIn(state, s.Topic, s.Partition)
 		for _, n := range r.nodes {
 			if ok && p.Owned && n.ID == p.Owner {
 				list = append(list, n.Name)
@@ -71,6 +71,12 @@ func (r *run) struck(s *workload.Strike) []string {
 		}
 	})
 	return list
+}
+
+// partitionIn looks up the partition of a strike.
+func partitionIn(s *metadata.State, topic string, partition int32) (metadata.Partition, bool) {
+	t, _ := s.TopicByName(cmp.Or(topic, workload.Topic))
+	return s.Partition(t.ID, partition%int32(max(1, len(t.Streams))))
 }
 
 // comes tells whether an I/O call is the one before which a zombie is stopped. That before the write is a client's:

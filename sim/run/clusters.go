@@ -70,7 +70,10 @@ func (s *Summary) missed() (list []string) {
 		if s.Cluster != nil && s.Done() >= manySeeds {
 			had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt})
 		}
-		for _, name := range []string{workload.WorkStaleRequests, workload.WorkHeldRequests, workload.WorkStormyEnrollments} {
+		for _, name := range []string{
+			workload.WorkStaleLeaders, workload.WorkStaleGroups, workload.WorkStaleTransactions,
+			workload.WorkHeldRequests, workload.WorkStormyEnrollments,
+		} {
 			had = append(had, happening{name, s.Work[name]})
 		}
 		return neverHad(append(had, s.pendingEvents()...))

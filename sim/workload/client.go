@@ -113,7 +113,7 @@ func (c *wireClient) write(req kmsg.Request) error {
 	l.correlation++
 	deadline := c.h.Now() + c.patience()
 	l.conn.SetDeadlines(deadline, deadline)
-	patience := c.holder.hold(l.conn)
+	patience := c.holder.hold(l.conn, req)
 	l.held = patience > 0
 	if l.held {
 		l.conn.SetDeadlines(c.h.Now().Add(patience), deadline)

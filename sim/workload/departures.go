@@ -24,10 +24,15 @@ func (s *Settings) DrawDepartures(seed uint64) {
 	}
 }
 
+// drawDeparture returns a time well before the end of a storm. A departure would be a fault in a calm period, and a
+// producer that is behind when its storm ends skips the transaction that it was to abandon.
 func (s *Settings) drawDeparture(rng *rand.Rand) time.Duration {
+	const margin = 4 * time.Second
 	at := s.Duration - time.Duration(rng.Int64N(int64(s.Duration*2/3)))
-	if calm, isCalm := s.calmAt(at); isCalm { // it would be a fault there
-		return calm.At
+	for _, calm := range s.Calms {
+		if calm.At-margin < at && at < calm.End() {
+			return calm.At - margin
+		}
 	}
 	return at
 }

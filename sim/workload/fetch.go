@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -98,7 +99,21 @@ func (a *actor) sendFetch(
 	if len(topics) != len(req.Topics) || len(topics[0].Partitions) != 1 {
 		return nil, fmt.Errorf("%w: malformed fetch response", errNoAnswer)
 	}
-	return &topics[0].Partitions[0], nil
+	part := &topics[0].Partitions[0]
+	if exceedsLimit(part.RecordBatches, maxBytes) {
+		a.c.fail(oracleAnswer, "fetch of client %d from %s-%d at offset %d: %d bytes exceed the limit of %d",
+			a.id, topic, p, offset, len(part.RecordBatches), maxBytes)
+	}
+	return part, nil
+}
+
+// exceedsLimit reports whether a response is larger than its request allows. Only its first batch may be.
+func exceedsLimit(batches []byte, maxBytes int32) bool {
+	const sizeAt, sizeEnd = 8, 12
+	if len(batches) <= max(int(maxBytes), sizeEnd) {
+		return false
+	}
+	return len(batches) > sizeEnd+int(binary.BigEndian.Uint32(batches[sizeAt:]))
 }
 
 // listEnd asks for the high watermark, which must be linearizable.

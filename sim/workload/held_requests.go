@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
@@ -17,8 +19,8 @@ import (
 // up. The connection stays open meanwhile, because a broker cancels the requests of one that ends.
 
 const (
-	// WorkHeldRequests counts the requests whose clients gave up while they were held.
-	WorkHeldRequests = "requests held until their clients had given up"
+	// WorkHeldRequests counts the holds that have begun.
+	WorkHeldRequests = "requests held for longer than their clients wait"
 
 	// holdMax bounds a hold. It is below the 2 s after which a broker abandons a request.
 	holdMax = 800 * time.Millisecond
@@ -62,7 +64,7 @@ func (c *Crowd) newRequestHolder(k *Client) *requestHolder {
 
 // hold is called just before a request is written. It returns after how long the client gives up, or 0 if the request
 // is not held. h may be nil.
-func (h *requestHolder) hold(conn host.Conn) time.Duration {
+func (h *requestHolder) hold(conn host.Conn, req kmsg.Request) time.Duration {
 	if h == nil {
 		return 0
 	}
@@ -73,7 +75,7 @@ func (h *requestHolder) hold(conn host.Conn) time.Duration {
 	}
 	patience := between(h.rng, 20*time.Millisecond, 100*time.Millisecond)
 	step := fault.Step{Nth: 1, Arg: h.rng.Uint64(), For: min(between(h.rng, 2*patience, holdMax), holdMax)}
-	onLink := h.rng.IntN(3) == 0
+	onLink := h.rng.IntN(3) == 0 || !makesInternalCalls(req)
 	h.busyTo = now.Add(step.For)
 	broker, _, _ := strings.Cut(conn.Peer().Addr, ":")
 	switch {
@@ -81,15 +83,27 @@ func (h *requestHolder) hold(conn host.Conn) time.Duration {
 	case onLink:
 		step.At, step.Kind, step.Target = now, fault.PacketDelay, h.machine+">"+broker
 		c.w.Inject(step)
+		c.exercised.Add(WorkHeldRequests, 1)
 	default:
 		c.callFailer.holds[broker] = callHold{now.Add(patience), step}
 	}
 	return patience
 }
 
+// makesInternalCalls is false for the requests that a broker usually serves alone. A hold of the next internal call
+// would miss them, and delay a heartbeat instead.
+func makesInternalCalls(req kmsg.Request) bool {
+	switch req := req.(type) {
+	case *kmsg.ProduceRequest:
+		return req.TransactionID != nil
+	case *kmsg.FetchRequest, *kmsg.ListOffsetsRequest, *kmsg.OffsetForLeaderEpochRequest:
+		return false
+	}
+	return true
+}
+
 // gaveUp takes over the connection of a held request, and returns what the client may close instead.
 func (h *requestHolder) gaveUp(conn host.Conn) host.Conn {
-	h.c.exercised.Add(WorkHeldRequests, 1)
 	h.c.w.After(host.Time(heldConnectionLingers), func() { sim.Reset(conn) })
 	return keptOpen{conn}
 }
@@ -104,5 +118,6 @@ func (f *callFailer) holdCall(machine, site string) bool {
 	}
 	hold.step.At, hold.step.Kind, hold.step.Target = f.c.w.Now(), fault.CallSlow, site
 	f.c.w.Inject(hold.step)
+	f.c.exercised.Add(WorkHeldRequests, 1)
 	return true
 }

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"hash/crc32"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,11 @@ import (
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/check"
 )
+
+// GroupPartition returns the partition of the offsets topic that has the run's group, for a Strike.
+func GroupPartition() int32 {
+	return int32(crc32.Checksum([]byte(groupName), crc32.MakeTable(crc32.Castagnoli)) % (1 << 10))
+}
 
 // commit commits an offset of the run's group outside group management, a value that was never committed before.
 func (a *actor) commit(sc *host.Scope, o *Op) {

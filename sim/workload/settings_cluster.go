@@ -149,7 +149,8 @@ type Strike struct {
 	// Partition is, in the judged topic: of a move, the one that moves; of a zombie without nodes, the one whose owner it
 	// is to be.
 	Partition int32 `json:"partition,omitempty"`
-	// Topic replaces the judged topic in a move that After does not mark. Partition wraps at its partition count.
+	// Topic replaces the judged topic in a move that After does not mark, and for a zombie. Partition wraps at its
+	// partition count.
 	Topic string `json:"topic,omitempty"`
 	// Where is, of a zombie, before what of a commit; "" leaves that to After.
 	Where StrikeWhere `json:"where,omitempty"`

@@ -15,10 +15,10 @@ import (
 const (
 	oracleAsked = "online:StaleBroker"
 
-	// WorkStaleRequests counts the requests that were made inside brokers with stale state.
-	WorkStaleRequests = "requests to stale brokers"
-	// workStaleCoordinators counts those of them that went to a transaction coordinator.
-	workStaleCoordinators = "requests to stale transaction coordinators"
+	// These count the requests that were made inside brokers with stale state.
+	WorkStaleLeaders      = "requests to stale leaders"
+	WorkStaleGroups       = "requests to stale group coordinators"
+	WorkStaleTransactions = "requests to stale transaction coordinators"
 
 	// askEvery spaces the repetitions of one question, since a broker can stay stale for hundreds of acknowledgements.
 	askEvery = 200 * time.Millisecond
@@ -59,7 +59,7 @@ func (j *stateJudge) askIfStale(running RunningBroker) {
 }
 
 func (b askedBroker) askPartition(t *toldPartition, end int64) {
-	b.ask("ListOffsets", func(h broker.Handler) *spec.Violation {
+	b.ask(WorkStaleLeaders, "ListOffsets", func(h broker.Handler) *spec.Violation {
 		return t.told.Fresh(b.asked, marksOf(h.ListOffsets(t.Topic, t.Index)))
 	})
 	fetchAt := func(offset int64) func(broker.Handler) *spec.Violation {
@@ -71,12 +71,12 @@ func (b askedBroker) askPartition(t *toldPartition, end int64) {
 			return t.told.Fresh(b.asked, marksOf(marks))
 		}
 	}
-	b.ask("Fetch", fetchAt(end))
-	b.ask("Fetch beyond its end", fetchAt(end+1))
+	b.ask(WorkStaleLeaders, "Fetch", fetchAt(end))
+	b.ask(WorkStaleLeaders, "Fetch beyond its end", fetchAt(end+1))
 }
 
 func (b askedBroker) askGroupCoordinator(t *toldOffset) {
-	b.ask("OffsetFetch", func(h broker.Handler) *spec.Violation {
+	b.ask(WorkStaleGroups, "OffsetFetch", func(h broker.Handler) *spec.Violation {
 		offsetOf := h.OffsetFetch(t.Group, topicName)
 		if offsetOf == nil {
 			return nil
@@ -95,8 +95,7 @@ func (b askedBroker) askTransactionCoordinator(t *toldProducer) {
 		{"ListTransactions", broker.Handler.ListTransactions, true},
 		{"verification of a transaction", broker.Handler.VerifyTransaction, false},
 	} {
-		b.ask(q.request, func(h broker.Handler) *spec.Violation {
-			b.j.c.exercised.Add(workStaleCoordinators, 1)
+		b.ask(WorkStaleTransactions, q.request, func(h broker.Handler) *spec.Violation {
 			epoch, answered := q.call(h, t.id)
 			if !answered || q.reliesOnLease && b.leaseMayBeStale() {
 				return nil
@@ -114,7 +113,7 @@ func (b askedBroker) leaseMayBeStale() bool {
 
 // ask starts one request inside the broker. Each has a task of its own, because the first that notices the fence ends
 // the broker, and the others must get their turn to be first.
-func (b askedBroker) ask(request string, judged func(broker.Handler) *spec.Violation) {
+func (b askedBroker) ask(work, request string, judged func(broker.Handler) *spec.Violation) {
 	j, c := b.j, b.j.c
 	q := question{b.Machine, request}
 	if last, repeated := j.askedAt[q]; repeated && c.w.Now() < last.Add(askEvery) {
@@ -125,7 +124,7 @@ func (b askedBroker) ask(request string, judged func(broker.Handler) *spec.Viola
 	}
 	j.askedAt[q] = c.w.Now()
 	b.Ask(func(h broker.Handler) {
-		c.exercised.Add(WorkStaleRequests, 1)
+		c.exercised.Add(work, 1)
 		if v := judged(h); v != nil && !c.damaged {
 			c.fail(oracleAsked, "%s has been replaced, and answered a %s from its old state: %w", b.Machine, request, v)
 		}
