@@ -56,6 +56,7 @@ func (z *ZonalStores) testWrite(sc *host.Scope, e *zonalEntry, key string) {
 	if !due {
 		return
 	}
+	//guard:stays PutIfAbsent it tests the kind of write that WALs need, and protects no object
 	err := e.store.PutIfAbsent(sc, key, objectstore.BytesBody([]byte{0}))
 	if errors.Is(err, objectstore.ErrExists) { // which a store can say although it has become read-only
 		err = e.store.Put(sc, key, objectstore.BytesBody([]byte{0}))

@@ -69,6 +69,9 @@ func TestAStaleOrIncompleteCompactionChangesNothing(t *testing.T) {
 		"the partition moved": func(w *world, _ *metadatapb.CompactedStream) {
 			w.ok(&metadatapb.SealAndOpen{Stream: 1, End: 30, To: ptr(1)})
 		},
+		"its range was sealed": func(w *world, _ *metadatapb.CompactedStream) {
+			w.ok(&metadatapb.SealAndOpen{Stream: 1, End: 30})
+		},
 		"the topic is being deleted": func(w *world, _ *metadatapb.CompactedStream) {
 			w.ok(&metadatapb.MarkDeleting{Id: uid(1)})
 		},

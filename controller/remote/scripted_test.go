@@ -25,6 +25,7 @@ type script struct {
 	heartbeat func(sc *host.Scope, h host.Host, q api.HeartbeatRequest) (api.HeartbeatAnswer, error)
 	read      func() (api.ReadAnswer, error)
 	status    func() error
+	leads     bool // by its own account
 }
 
 var names = []string{"s0:7", "s1:7"}
@@ -79,7 +80,7 @@ func (s script) serve(h host.Host, sc *host.Scope) error {
 		if s.status != nil && s.status() != nil {
 			return nil, errors.New("it does not say")
 		}
-		return api.StatusAnswer{Cluster: cluster, Members: []api.Member{
+		return api.StatusAnswer{Cluster: cluster, Leads: s.leads, Members: []api.Member{
 			{ID: 1, Addr: names[0]}, {ID: 2, Addr: names[1]},
 		}}.Encode(), nil
 	})

@@ -10,3 +10,9 @@ func (mgr *Manager) Drives(m metadata.Move) bool {
 	_, still := mgr.mover.moveOf(m)
 	return still
 }
+
+// SyncedLogStart returns the log start offset after it has been compared with the metadata's.
+func (p *Partition) SyncedLogStart() int64 {
+	p.syncLogStart()
+	return p.logStartOffset()
+}

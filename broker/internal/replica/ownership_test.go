@@ -188,6 +188,22 @@ func TestMovesReturnTheirTurnsAndProducerMemory(t *testing.T) {
 	})
 }
 
+// That offset may lie beyond the end of the former leader's log.
+func TestAFormerLeaderIgnoresTheLogStartOfALaterEpoch(t *testing.T) {
+	corerig.Run(t, "trim", corerig.VolumeWAL, func(r *corerig.Rig) {
+		former := startLeader(r.NewBroker())
+		next := former.moveTo(r.NewBroker().Start())
+		require.NoError(r.T, next.produce(1))
+		require.NoError(r.T, former.Storage.Engine.Flush(r.Scope))
+		require.NoError(r.T, next.Storage.Engine.Flush(r.Scope))
+		r.Commit(&metadatapb.TrimStreams{Entries: []*metadatapb.TrimEntry{
+			{Stream: uint64(next.partition.ID), LeaderEpoch: next.partition.Epoch, Offset: 1},
+		}})
+		assert.EqualValues(r.T, 1, next.partition.SyncedLogStart())
+		assert.Zero(r.T, former.partition.SyncedLogStart())
+	})
+}
+
 // After the move, the search reads the record from the former leader's WAL.
 func TestASearchByTimestampReturnsItsSlabs(t *testing.T) {
 	corerig.Run(t, "search", corerig.VolumeWAL, func(r *corerig.Rig) {

@@ -75,6 +75,22 @@ func TestARecoveryIsCurrentOnlyForItsHolderAndGeneration(t *testing.T) {
 	}
 }
 
+// The WAL may have acknowledged records of an earlier run's range, of which this run's durable ends say nothing.
+func TestAStopSealsOnlyTheRangesOfItsOwnGeneration(t *testing.T) {
+	meta, id := withReleasedWAL(t), uuid.UUID{6}
+	for _, body := range []any{
+		&pb.CreateWal{Broker: 1, Epoch: 1, Wal: id[:], Volume: id[:], Capacity: 1 << 20},
+		&pb.OpenWal{Broker: 1, Epoch: 1, Wal: id[:]},
+		&pb.CreateTopic{Name: "orders", Id: id[:], Nonce: id[:], Owners: []int32{1}},
+	} {
+		result, err := meta.Propose(nil, metadata.NewCommand(body))
+		require.NoError(t, err)
+		require.Zero(t, result.GetRefusal(), result.GetDetail())
+	}
+	assert.Len(t, (&Storage{meta: meta, WALID: id, walGen: 1}).uploadedRanges(nil), 1)
+	assert.Empty(t, (&Storage{meta: meta, WALID: id, walGen: 2}).uploadedRanges(nil))
+}
+
 func TestEachGenerationOfAWALIsRecoveredOnce(t *testing.T) {
 	inWorld(t, func(_ *sim.World, h host.Host, _ *host.Scope) {
 		rc := newRecoverer(&Storage{h: h})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -64,6 +65,47 @@ func TestAReplacedRecovererDoesNotScan(t *testing.T) {
 			r.Sleep(5 * time.Second)
 			assert.Empty(r.T, r.Controllers.Proposed)
 			assert.Equal(r.T, objects, r.World.Objects())
+		})
+	}
+}
+
+// A WAL that another broker has just opened in the store shows that the store works, so nothing in it is lost.
+func TestAWALIsAbandonedOnlyOnCurrentMetadata(t *testing.T) {
+	for name, storeWorks := range map[string]bool{"lost store": false, "working store": true} {
+		corerig.Run(t, name, corerig.ObjectWAL, func(r *corerig.Rig) {
+			store := uuid.UUID{5}
+			// join registers a broker, and returns its epoch and the commands that open its WAL in the store.
+			join := func(broker int32) (int64, []any) {
+				id := bytes.Repeat([]byte{byte(broker)}, 16)
+				epoch := r.Commit(&metadatapb.Register{Broker: broker, Nonce: id, Disk: id}).GetRegister().GetEpoch()
+				return epoch, []any{
+					&metadatapb.CreateWal{
+						Broker: broker, Epoch: epoch, Wal: id, Kind: metadatapb.WalKind_WAL_KIND_OBJECT,
+						Store: &metadatapb.WalStore{Id: store[:], Name: "express"},
+					},
+					&metadatapb.OpenWal{Broker: broker, Epoch: epoch, Wal: id},
+				}
+			}
+			heir := r.NewBroker().Start()
+			deadEpoch, opening := join(8)
+			for _, cmd := range opening {
+				r.Commit(cmd)
+			}
+			heir.WALStores.Abandoned = store
+			r.Controllers.Read(heir.WALStores.NoteStart)
+			_, opening = join(9)
+			r.Commit(&metadatapb.Fence{Broker: 8, Epoch: deadEpoch})
+			r.Commit(&metadatapb.AssignRecoverer{
+				Wal: bytes.Repeat([]byte{8}, 16), Broker: heir.Member.NodeID, Epoch: heir.Member.Epoch,
+			})
+			if storeWorks {
+				for _, cmd := range opening {
+					r.Controllers.CommitUnseen(cmd)
+				}
+			}
+			r.Sleep(5 * time.Second)
+			abandons := func(cmd *metadatapb.Command) bool { return cmd.GetAbandonWal() != nil }
+			assert.Equal(r.T, !storeWorks, slices.ContainsFunc(r.Controllers.Proposed, abandons))
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package txncoord
 
 import (
+	"fmt"
 	"testing"
 	"time"
 	"uuid"
@@ -14,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/testrig/corerig"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
+	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
@@ -113,6 +115,18 @@ func TestABrokerThatIsBehindDoesNotRejectAProducer(t *testing.T) {
 		r.Controllers.Unreachable = true
 		assert.ErrorIs(r.T, enroll(), coordinator.ErrNotAvailable)
 		assert.Error(r.T, askForOrphans(), "its transactions would be aborted as orphans")
+	})
+}
+
+func TestATimeoutLimitThatWasJustRaisedCounts(t *testing.T) {
+	corerig.Run(t, "limit", corerig.VolumeWAL, func(r *corerig.Rig) {
+		const hourMs = 3_600_000
+		c, _ := startProducer(r.NewBroker())
+		initProducer := func() error { return errorOf(c.InitProducer(r.Scope, nil, "slow", txn.NoProducer, hourMs)) }
+		assert.ErrorIs(r.T, initProducer(), txn.ErrTimeoutRange)
+		raised := clustersettings.Dynamic{{Key: "transaction.max.timeout.ms", Value: fmt.Sprint(hourMs)}}
+		r.Controllers.CommitUnseen(&metadatapb.AlterEntities{Entities: []*metadatapb.Entity{raised.Entity()}})
+		assert.NoError(r.T, initProducer())
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/controller/bucket"
 	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/controller/metadata/metadatapb"
@@ -97,6 +98,7 @@ type Broker struct {
 	*Rig
 	Lease      *Lease
 	Slabs      *wal.SlabPool
+	WALStores  bucket.WALStores
 	Memory     *clientmem.Pool
 	Supervisor *supervisor.Supervisor
 	Member     *session.Member
@@ -130,7 +132,7 @@ func (r *Rig) NewBroker() *Broker {
 	b.Storage = storage.New(b.Supervisor, b.Member, storage.Config{
 		Slabs: slabs, WALCapacity: 2 << 20, ObjectWAL: r.WAL == ObjectWAL, WALLinger: time.Millisecond,
 		Stream:          stream.Config{UploadAge: 10 * time.Second, UploadBytes: 1 << 20, ColdBytes: 16 << 20},
-		QuarantineEvery: 5 * time.Second, SweepEvery: time.Minute, Reconciler: b.reconciler,
+		QuarantineEvery: 5 * time.Second, SweepEvery: time.Minute, Reconciler: b.reconciler, WALStores: &b.WALStores,
 	}, r.World.Store(h), counters)
 	settings := clustersettings.Fixed(clustersettings.Defaults())
 	b.Topics = replica.NewTopics(h, b.Member, b.Storage.Handovers, settings, counters)
