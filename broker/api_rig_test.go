@@ -54,6 +54,7 @@ func newWorldOf(t *testing.T, cfg sim.Config) *world {
 	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}
+	t.Cleanup(func() { require.NoError(t, simnode.AuditLoans(w, r.m, r.node)) })
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) }) // until the world ends
 	r.boot()
 	return r

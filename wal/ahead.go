@@ -146,6 +146,7 @@ func (l *Log) leaveAhead(p host.Parker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.aheadP = nil
+	//guard:stays Release it only saves the allocation of the next parker
 	p.Release()
 }
 

@@ -169,6 +169,7 @@ func (l *Log) finish(f *frame) error {
 	l.index.note(f)
 	f.slab.Release(HolderLog)
 	l.line.wake() // a cache may let go of the slab now
+	//guard:stays recycle it only saves the allocation of the next frame
 	l.recycle(f)
 	return nil
 }
@@ -386,6 +387,7 @@ func (l *Log) strand(inFlight *frame, err error) []*frame {
 	l.next = l.fill.pos
 	p := l.commitP
 	l.commitP = nil
+	//guard:stays Release it only saves the allocation of the next parker
 	p.Release()
 	l.pokeAhead()
 	l.line.wakeAll()

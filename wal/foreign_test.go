@@ -86,6 +86,23 @@ func TestAnotherHoldersLogIsReadAndNoByteOfItChanges(t *testing.T) {
 	}
 }
 
+func TestAScanOfAnotherHoldersLogReturnsItsMemory(t *testing.T) {
+	b, _, after, _ := written(t, 4, 9000, 0)
+	b.put(after)
+	b.do(func(h host.Host, sc *host.Scope) error {
+		pool, err := wal.NewSlabPool(h, 6, wal.MaxFrame)
+		if err != nil {
+			return err
+		}
+		l, _, err := openForeign(h, sc, func(cfg *wal.ReadConfig, _ *wal.Expect) { cfg.Slabs = pool })
+		if err != nil {
+			return err
+		}
+		return errors.Join(l.SearchRest(sc), l.Close(sc))
+	})
+	require.Empty(t, sim.Loans(b.m))
+}
+
 func TestWhatIsFoundInAnotherHoldersLogIsSyncedBeforeItIsUsed(t *testing.T) {
 	b := newBench(t, sim.Config{})
 	full, _, img, _ := written(t, 3, 9000, 0)

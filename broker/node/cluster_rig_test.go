@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -63,6 +64,11 @@ func newCrowdIn(t *testing.T, cfg sim.Config, n int) *crowd {
 	cfg.Log = logTo
 	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
+	t.Cleanup(func() {
+		for _, p := range slices.Backward(c.list) { // the first nodes keep a quorum for the others
+			require.NoError(t, simnode.AuditLoans(w, p.m, p.node))
+		}
+	})
 	c.w, c.clients = w, w.Machine("clients")
 	c.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) })
 	for i := range n {
@@ -134,7 +140,7 @@ func (c *crowd) stop(list ...*peer) []error {
 		n := p.node
 		p.boots++
 		p.m.Host().Go(nil, "test.stop", func(sc *host.Scope) {
-			errs[i] = n.Stop(sc)
+			errs[i] = simnode.Stop(sc, p.m, n.Stop)
 			left--
 			p.node = nil
 			p.m.KillWith(sim.KeepUnsynced)

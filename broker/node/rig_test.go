@@ -42,6 +42,7 @@ func newRig(t *testing.T, cfg sim.Config) *rig {
 	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	r := &rig{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}
+	t.Cleanup(func() { require.NoError(t, simnode.AuditLoans(w, r.m, r.node)) })
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) }) // until the world ends
 	return r
 }
@@ -71,7 +72,7 @@ func (r *rig) boot() error {
 
 // stop ends the node in order, and its process.
 func (r *rig) stop() error {
-	err := r.w.Do(r.m, func(_ host.Host, sc *host.Scope) error { return r.node.Stop(sc) })
+	err := r.w.Do(r.m, func(_ host.Host, sc *host.Scope) error { return simnode.Stop(sc, r.m, r.node.Stop) })
 	r.m.KillWith(sim.KeepUnsynced) // the process exits
 	return err
 }

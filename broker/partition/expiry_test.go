@@ -130,7 +130,11 @@ func (m *sharing) mark(t *rapid.T) {
 
 func (m *sharing) upload(t *rapid.T) {
 	for _, b := range m.sent[m.shadow.End():rapid.Int64Range(m.shadow.End(), m.l.LogEnd()).Draw(t, "to")] {
-		m.shadow.Apply(b.BaseOffset(), 1, b)
+		if b.BaseOffset()%2 == 0 {
+			m.shadow.Apply(b.BaseOffset(), 1, b)
+		} else {
+			require.True(t, m.shadow.ApplyHead(b.BaseOffset(), 1, b, len(b)))
+		}
 	}
 }
 

@@ -1,10 +1,12 @@
 package workload
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // What is borrowed comes back. A release that is missing on a rare path loses no record, and a seed is too short to use
@@ -17,16 +19,16 @@ const (
 	WorkLoanAudits = "audits of what processes have borrowed"
 )
 
-// Stop calls stop, which ends the node in order, from a task of its machine. Nothing may be borrowed afterwards, unless
-// the stop has failed or timed out, and so left tasks behind.
+// Stop is simnode.Stop. A leak fails the run.
 func (s *Supervisor) Stop(sc *host.Scope, stop func(*host.Scope) error) error {
-	if err := stop(sc); err != nil || sc.Err() != nil {
+	err := simnode.Stop(sc, s.Machine, stop)
+	switch {
+	case errors.Is(err, simnode.ErrLeak):
+		s.Crowd.fail(oracleLoans, "%s: %w", s.Machine.Name(), err)
+	case err != nil || sc.Err() != nil:
 		return err
 	}
 	s.Crowd.exercised.Add(WorkLoanAudits, 1)
-	if loans := sim.Loans(s.Machine); len(loans) > 0 {
-		s.Crowd.fail(oracleLoans, "%s has stopped without returning %v", s.Machine.Name(), loans)
-	}
 	return nil
 }
 

@@ -61,6 +61,36 @@ func TestTheScanIsCompleteAndParallelWhateverTheListingSays(t *testing.T) {
 	}
 }
 
+// forgetfulStore misses each object at the first read of more than its header.
+type forgetfulStore struct {
+	objectstore.Store
+	missed map[string]bool
+}
+
+func (s forgetfulStore) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
+	if len(dst) > 1000 && !s.missed[key] && key > objectwal.Key(testID, 10) {
+		s.missed[key] = true
+		return objectstore.ErrNotFound
+	}
+	return s.Store.GetRange(sc, key, off, dst)
+}
+
+func TestReadsAheadThatAreRepeatedReturnTheirMemory(t *testing.T) {
+	const objects = 20
+	run(t, func(r *rig) { r.cfg.Objects = 2 * objects }, func(r *rig) error {
+		r.fill(t, objects)
+		var used atomic.Int64
+		endsEarly := func(p []objectstore.Info) ([]objectstore.Info, error) { return p[:5], nil }
+		store := &misleadingStore{forgetfulStore{r.store, map[string]bool{}}, endsEarly}
+		l, rec, err := objectwal.Fence(r.sc, r.h, objectwal.ReadConfig{Store: store, ReadMemory: &used}, recoverer)
+		require.NoError(t, err)
+		require.Len(t, rec.Entries, objects)
+		require.NoError(t, l.Close(r.sc))
+		require.Zero(t, used.Load())
+		return nil
+	})
+}
+
 // memoryWatch notes the highest memory that a log has reported at any of its requests.
 type memoryWatch struct {
 	objectstore.Store

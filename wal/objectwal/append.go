@@ -83,6 +83,7 @@ func (l *Log) admit(sc *host.Scope, until host.Time, size int, reserved bool) er
 	}
 	l.stats.Waits++
 	p := l.h.Parker()
+	//guard:stays Release it only saves the allocation of the next parker
 	defer p.Release()
 	line.Join(p)
 	defer line.Leave(p)

@@ -370,6 +370,7 @@ func (l *Log) strand(err error) []*batch {
 	l.fill = &batch{sequence: l.fill.sequence, end: headerSize}
 	p := l.commitP
 	l.commitP = nil
+	//guard:stays Release it only saves the allocation of the next parker
 	p.Release()
 	l.poke(l.deleteP)
 	for i := range l.lines {

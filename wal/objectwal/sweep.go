@@ -81,6 +81,7 @@ func (l *Log) leaveDelete(p host.Parker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deleteP = nil
+	//guard:stays Release it only saves the allocation of the next parker
 	p.Release()
 }
 

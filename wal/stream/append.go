@@ -44,6 +44,7 @@ func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 	}
 	if err != nil {
 		e.mu.Lock()
+		//guard:stays recycle it only saves the allocation of the next draft
 		e.recycle(w) // it was never placed: nobody else knows it
 		e.mu.Unlock()
 		if errors.Is(err, wal.ErrDead) {
@@ -219,6 +220,7 @@ func (w *appendDraft) Durable(err error) {
 		e.unplace(w.r)
 		r.lost = true
 	}
+	//guard:stays recycle it only saves the allocation of the next draft
 	e.recycle(w)
 	e.mu.Unlock()
 	d.Durable(err)

@@ -81,6 +81,7 @@ func packBlock(block []byte, buffers *readcache.Buffers) {
 		return
 	}
 	headers := buffers.Get(n * entryHeaderSize)
+	//guard:stays Release it only saves the allocation of the next buffer
 	defer headers.Release()
 	free := block[blockHeaderSize : len(block)-crcSize]
 	stored := blockEntries{bytes: free}

@@ -452,6 +452,7 @@ func (e *Engine) trim() {
 		}
 	}
 	e.trimmed = to
+	//guard:stays release waiting appends would otherwise sit out delays that the freed space has made needless
 	e.pressure.release()
 	e.mu.Unlock()
 	e.log.Trim(to)

@@ -376,7 +376,13 @@ func (r *rig) stop(sc *host.Scope) error {
 	if held := r.pool.Held(wal.HolderAnswer) + r.pool.Held(wal.HolderCache) + r.pool.Held(wal.HolderUpload); held > 0 {
 		err = errors.Join(err, fmt.Errorf("%d slabs are held after Close", held))
 	}
-	return errors.Join(err, r.log.Close(sc))
+	err = errors.Join(err, r.log.Close(sc))
+	for _, loan := range sim.Loans(r.m) {
+		if loan.Term == host.ShortTerm {
+			err = errors.Join(err, fmt.Errorf("%v are borrowed after Close", loan))
+		}
+	}
+	return err
 }
 
 // Errorf and FailNow make the rig a require.TestingT for use inside tasks, where t.FailNow must not be called:

@@ -44,6 +44,7 @@ func (s *Stream) entryAt(sc *host.Scope, at int64, err error) (*Read, error) {
 	}
 	rd, err := s.Read(sc, max(at, s.LogStart()), s.DurableEnd(), 1, false)
 	if err == nil && len(rd.Chunks) == 0 {
+		//guard:stays Release a read without entries holds no memory, so it only saves the allocation of the next
 		rd.Release()
 		return nil, nil
 	}

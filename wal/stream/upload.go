@@ -258,6 +258,7 @@ func (e *Engine) settle(p *plan, verdicts []Verdict) {
 	defer e.mu.Unlock()
 	e.stats.Commits++
 	e.pressure.observe(p)
+	//guard:stays release waiting appends would otherwise sit out delays that the freed space has made needless
 	e.pressure.release()
 	for i := range p.parts {
 		pt := &p.parts[i]

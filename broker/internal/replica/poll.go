@@ -79,6 +79,7 @@ func (lp *longPoll) run(sc *host.Scope) error {
 		return err
 	}
 	parker := lp.h.Parker()
+	//guard:stays Release it only saves the allocation of the next parker
 	defer parker.Release()
 	lp.poller.WakeWith(parker)
 	defer lp.poller.WakeWith(nil)

@@ -60,6 +60,7 @@ func (f *Fetch) readRemains(t *Topic, want *ReadRequest, out *ReadResult) error 
 	id := stream.ID(t.Partitions[want.Partition].stream)
 	read, err := f.readRecords(t.Name, id, want, r.end)
 	if read != nil && read.Bytes == 0 && !want.Strict { // the offset is below the hole, but has no record
+		//guard:stays Release a read without entries holds no memory, so it only saves the allocation of the next
 		read.Release()
 		return ErrStorage
 	}

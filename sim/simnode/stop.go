@@ -1,0 +1,43 @@
+package simnode
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim"
+)
+
+// ErrLeak is returned for a node that has stopped in order, and not returned all that it had borrowed.
+var ErrLeak = errors.New("the node has stopped without returning")
+
+// Stop calls stop, which ends a node in order, from a task of its machine. It returns ErrLeak if anything is borrowed
+// afterwards, unless the stop has failed or timed out, and so left tasks behind.
+func Stop(sc *host.Scope, m *sim.Machine, stop func(*host.Scope) error) error {
+	if err := stop(sc); err != nil || sc.Err() != nil {
+		return err
+	}
+	if loans := sim.Loans(m); len(loans) > 0 {
+		return fmt.Errorf("%w %v", ErrLeak, loans)
+	}
+	return nil
+}
+
+// AuditLoans ends a test by stopping its node, which may be nil or down. Tests reach paths that seeds do not, so they
+// check the releases there. A test may have left the node unable to stop, which is no error.
+func AuditLoans(w *sim.World, m *sim.Machine, n *node.Node) error {
+	if n == nil || !m.Alive() || w.Err() != nil {
+		return nil
+	}
+	err := w.Do(m, func(h host.Host, sc *host.Scope) error {
+		sc, cancel := sc.Child(h.Now().Add(10 * time.Second))
+		defer cancel()
+		return Stop(sc, m, n.Stop)
+	})
+	if errors.Is(err, ErrLeak) {
+		return fmt.Errorf("%s: %w", m.Name(), err)
+	}
+	return nil
+}
