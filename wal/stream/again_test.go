@@ -33,11 +33,12 @@ func TestAStoreThatAnswersWronglySeveralTimesInARowHasDamagedNothing(t *testing.
 			for r.e.Evict() {
 			}
 			require.NoError(r, h.Sleep(sc, at.Sub(r.w.Now())))
-			_, err := x.s.Read(sc, 0, x.next, 1000, false)
+			read, err := x.s.Read(sc, 0, x.next, 1000, false)
 			if damaged {
 				require.ErrorIs(r, err, stream.ErrDamaged)
 			} else {
 				require.NoError(r, err)
+				read.Release()
 			}
 			require.Less(r, r.w.Now().Sub(at), 3*time.Second)
 			return r.stop(sc)
