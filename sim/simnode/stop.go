@@ -31,11 +31,16 @@ func AuditLoans(w *sim.World, m *sim.Machine, n *node.Node) error {
 	if n == nil || !m.Alive() || w.Err() != nil {
 		return nil
 	}
-	err := w.Do(m, func(h host.Host, sc *host.Scope) error {
-		sc, cancel := sc.Child(h.Now().Add(10 * time.Second))
-		defer cancel()
-		return Stop(sc, m, n.Stop)
+	var err error
+	stopped := false
+	m.Host().Go(nil, "audit.stop", func(sc *host.Scope) {
+		err = Stop(sc, m, n.Stop)
+		stopped = true
 	})
+	until := w.Now().Add(10 * time.Second) // not a deadline of the stop, which a hung disk would outlast
+	if failure := w.Run(func() bool { return stopped || !m.Alive() || w.Now() > until }); failure != nil {
+		return failure
+	}
 	if errors.Is(err, ErrLeak) {
 		return fmt.Errorf("%s: %w", m.Name(), err)
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 // What is borrowed comes back. A release that is missing on a rare path loses no record, and a seed is too short to use
-// up a pool, so the loans are counted: the units of every semaphore, the holds on slabs and the pins of read caches.
+// up a pool, so the loans are counted: the units of every semaphore, the holds on slabs, the reads of streams and the
+// pins of read caches.
 
 const (
 	oracleLoans = "online:Leak"

@@ -74,6 +74,7 @@ type Engine struct {
 
 	freeDrafts *appendDraft
 	freeReads  []*Read
+	reads      host.Loans // a Read may hold nothing else that is counted, depending on where it found its entries
 }
 
 const noPin = ^wal.Position(0)
@@ -101,6 +102,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.lent.Init(h, cfg.ColdBytes/4)
 	e.answers.Init(h, cfg.ColdBytes/2)
 	e.spans.Init(h, cfg.ColdBytes/4)
+	e.reads.Init(h, "reads of a stream", host.ShortTerm)
 	e.largeEntries.init(e)
 	e.largeBlocks.init(e)
 	e.objects = newObjectCache(h, &cfg, store)

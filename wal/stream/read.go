@@ -115,6 +115,7 @@ func (r *Read) Release() {
 	e := r.e
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.reads.Return(1)
 	limit := freeChunksMax
 	if len(e.freeReads) >= freeLargeMax {
 		limit = freeChunksSmall
@@ -160,6 +161,7 @@ func (r *Read) Buffers(dst [][]byte) [][]byte {
 func (e *Engine) newRead() *Read {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.reads.Borrow(1)
 	if n := len(e.freeReads); n > 0 {
 		r := e.freeReads[n-1]
 		e.freeReads = e.freeReads[:n-1]

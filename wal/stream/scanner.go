@@ -78,7 +78,6 @@ func (s *Scanner) Read(sc *host.Scope, id ID, from, limit int64, maxBytes int) (
 	if len(c.rd.Chunks) > 0 {
 		return c.rd, nil
 	}
-	//guard:stays Release a read without entries holds no memory, so it only saves the allocation of the next
 	c.rd.Release()
 	return s.e.run(sc, &cursor{id: id, pos: from, limit: limit, left: maxBytes, stored: true})
 }

@@ -16,3 +16,6 @@ func (p *Partition) SyncedLogStart() int64 {
 	p.syncLogStart()
 	return p.logStartOffset()
 }
+
+// CutRead keeps the first n chunks of a result, as a read_committed fetch does.
+func (f *Fetch) CutRead(out *ReadResult, n int) { f.cutRead(out, n) }

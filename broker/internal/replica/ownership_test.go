@@ -188,6 +188,17 @@ func TestMovesReturnTheirTurnsAndProducerMemory(t *testing.T) {
 	})
 }
 
+func TestAReadThatIsCutToNothingReturnsItsSlab(t *testing.T) {
+	corerig.Run(t, "cut", corerig.VolumeWAL, func(r *corerig.Rig) {
+		l := startLeader(r.NewBroker())
+		read, err := l.partition.Stream.Read(r.Scope, 0, 1, 1<<10, false)
+		require.NoError(r.T, err)
+		require.Positive(r.T, l.Slabs.Held(wal.HolderAnswer))
+		new(replica.Fetch).CutRead(&replica.ReadResult{Records: read}, 0)
+		assert.Zero(r.T, l.Slabs.Held(wal.HolderAnswer))
+	})
+}
+
 // That offset may lie beyond the end of the former leader's log.
 func TestAFormerLeaderIgnoresTheLogStartOfALaterEpoch(t *testing.T) {
 	corerig.Run(t, "trim", corerig.VolumeWAL, func(r *corerig.Rig) {

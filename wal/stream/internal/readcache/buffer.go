@@ -80,7 +80,6 @@ func (p *Buffers) Exchange(b *Buffer) *Buffer {
 	}
 	other := p.Get(len(b.Bytes))
 	copy(other.Bytes, b.Bytes)
-	//guard:stays Release the simulator then overwrites the buffer, which exposes a later use
 	b.Release()
 	return other
 }
