@@ -141,8 +141,10 @@ func TestDamageFoundByRecoveryHolesOneRange(t *testing.T) {
 			for _, x := range []*expected{r.streams[0], r.streams[2]} {
 				require.NoError(r, r.append(sc, x, 100, true))
 			}
-			_, err := r.e.Read(sc, 2, bad.base, bad.base+1, 100, false)
-			if !errors.Is(err, stream.ErrHole) && err != nil {
+			rd, err := r.e.Read(sc, 2, bad.base, bad.base+1, 100, false)
+			if err == nil {
+				rd.Release()
+			} else if !errors.Is(err, stream.ErrHole) {
 				return err
 			}
 			return r.stop(sc)
