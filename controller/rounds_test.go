@@ -35,7 +35,7 @@ func soleVoter(t *testing.T, leads bool) *raft.RawNode {
 	return node
 }
 
-// A quorum's answer to an earlier round, or to another leadership, does not show that this member led when a read began.
+// A quorum's answer to an earlier round, or to another leadership, does not show who led when a read began.
 func TestOnlyItsOwnAnswerEndsARound(t *testing.T) {
 	const number = 7
 	for name, c := range map[string]struct {

@@ -17,7 +17,8 @@ import (
 )
 
 func TestALeaderWithoutAQuorumIsNotReportedAsTheLeader(t *testing.T) {
-	deposed := script{leads: true, read: func() (api.ReadAnswer, error) { return api.ReadAnswer{}, errors.New("no quorum") }}
+	noQuorum := func() (api.ReadAnswer, error) { return api.ReadAnswer{}, errors.New("no quorum") }
+	deposed := script{leads: true, read: noQuorum}
 	scripted(t, [2]script{deposed, deposed}, func(_ host.Host, sc *host.Scope, c *remote.Client, _ *rpc.Pool) error {
 		_, err := c.LeaderStatus(sc)
 		assert.ErrorIs(t, err, remote.ErrNoLeader)
@@ -28,9 +29,10 @@ func TestALeaderWithoutAQuorumIsNotReportedAsTheLeader(t *testing.T) {
 // The replica would show the fence only when it next has a reason to catch up.
 func TestASessionWhoseEpochIsUnknownCatchesUp(t *testing.T) {
 	log, _ := history(3)
-	log = append(log, api.Entry{Index: 4, Term: 1, Kind: api.EntryCommand, Command: metadata.EncodeCommand(
-		&metadatapb.Command{Term: 1, WallMs: 1, Body: &metadatapb.Command_Fence{Fence: &metadatapb.Fence{Broker: 2, Epoch: 1}}},
-	)})
+	fence := &metadatapb.Command{
+		Term: 1, WallMs: 1, Body: &metadatapb.Command_Fence{Fence: &metadatapb.Fence{Broker: 2, Epoch: 1}},
+	}
+	log = append(log, api.Entry{Index: 4, Term: 1, Kind: api.EntryCommand, Command: metadata.EncodeCommand(fence)})
 	committed, shown := uint64(3), uint64(3)
 	both := script{
 		follow: func(sc *host.Scope, h host.Host, q api.FollowRequest) (api.FollowAnswer, error) {

@@ -19,7 +19,8 @@ func Stop(sc *host.Scope, m *sim.Machine, stop func(*host.Scope) error) error {
 	if err := stop(sc); err != nil || sc.Err() != nil {
 		return err
 	}
-	if loans := sim.Loans(m); len(loans) > 0 {
+	loans := sim.Loans(m)
+	if len(loans) > 0 {
 		return fmt.Errorf("%w %v", ErrLeak, loans)
 	}
 	return nil

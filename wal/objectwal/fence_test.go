@@ -171,3 +171,17 @@ func TestAnObjectIsReadBackOnceForAllItsEntries(t *testing.T) {
 		})
 	}
 }
+
+// A writer that took it for the tombstone of its own Close would not learn that it was replaced.
+func TestATombstoneOfAnotherEpochOrGenerationFences(t *testing.T) {
+	for _, other := range []objectwal.Expect{
+		{WAL: testID, Broker: 1, BrokerEpoch: 7, Generation: 2}, {WAL: testID, Broker: 1, BrokerEpoch: 8, Generation: 1},
+	} {
+		run(t, nil, func(r *rig) error {
+			r.fill(t, 1)
+			r.fence(t, func(want *objectwal.Expect) { *want = other })
+			require.ErrorIs(t, r.l.CheckFence(r.sc), wal.ErrFenced)
+			return nil
+		})
+	}
+}
