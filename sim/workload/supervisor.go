@@ -37,6 +37,8 @@ type Supervisor struct {
 	BootedAt host.Time // of the latest process
 	// Ending is set once the end of that process is known, so that its exit needs no other cause.
 	Ending bool
+
+	serving *node.Node // the latest process that has served
 }
 
 // Launch starts a process. p.OnServing is required, and the supervisor supplies p.OnFailure.
@@ -59,6 +61,7 @@ func (s *Supervisor) Launch(p simnode.Program) {
 	}
 	supervised.OnServing = func(h host.Host, sc *host.Scope, n *node.Node) {
 		c.faultLog.End(faultlog.Down, s.Machine.Name(), c.w.Now())
+		s.serving = n
 		c.zonal.Serving(s.Machine, n)
 		p.OnServing(h, sc, n)
 	}
