@@ -61,10 +61,13 @@ const toleratedDrift = 1_000
 // leader waits for those that its predecessor has granted.
 const driftLeases = 5
 
-// clockDrifted reports whether the monotonic clock of any node has just run so badly that leases promise nothing.
-func (r *run) clockDrifted() bool {
-	since := r.w.Now().Add(-driftLeases * r.set.Cluster.Lease)
-	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.m.ClockError(since).Drift > toleratedDrift })
+// clockDrifted reports whether a monotonic clock has just run so badly that the node's lease promises nothing. Only its
+// own clock and those of the controllers measure that lease.
+func (n *node) clockDrifted() bool {
+	since := n.r.w.Now().Add(-driftLeases * n.r.set.Cluster.Lease)
+	return slices.ContainsFunc(n.r.nodes, func(other *node) bool {
+		return (other == n || other.Controller) && other.m.ClockError(since).Drift > toleratedDrift
+	})
 }
 
 func (r *run) leasesNested(s *metadata.State) {
@@ -83,19 +86,21 @@ func (r *run) leasesNested(s *metadata.State) {
 		if b, known := s.Broker(n.ID); !known || b.Epoch < epoch || b.Deregistered {
 			continue
 		}
-		readsFreely := n.servedEpoch() == epoch && n.up.Broker().PeekReadLease()
-		if (n.fencedEarly == epoch || n.mayBeFencedEarly(s)) && !readsFreely {
-			if n.fencedEarly != epoch {
-				r.work.Add(workLiveFences, 1)
-			}
-			n.fencedEarly = epoch
+		// A drifting clock prolongs the read lease too, so this comes before the early fence.
+		if n.clockDrifted() {
+			n.beginStaleLease(epoch)
 			continue
 		}
-		if !r.clockDrifted() {
+		mayBeEarly := n.fencedEarly == epoch || n.mayBeFencedEarly(s)
+		readsFreely := n.servedEpoch() == epoch && n.up.Broker().PeekReadLease()
+		if !mayBeEarly || readsFreely {
 			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return
 		}
-		n.beginStaleLease(epoch)
+		if n.fencedEarly != epoch {
+			r.work.Add(workLiveFences, 1)
+		}
+		n.fencedEarly = epoch
 	}
 }
 

@@ -26,8 +26,9 @@ func (p *pace) acked(op *check.Op) {
 
 // admits reports whether a strike takes place, and if so starts to count again. least is ClusterSettings.Pace.
 func (p *pace) admits(s *workload.Strike, least int) bool {
-	// A corruption is drawn too seldom to skip it.
-	if least == 0 || len(s.Nodes) > 0 || s.Kind == workload.StrikeSplit || s.Kind == workload.StrikeRot {
+	// These are drawn so seldom that a kill or a pause would nearly always have taken their turn.
+	isRare := s.Kind == workload.StrikeSplit || s.Kind == workload.StrikeRot || s.Kind == workload.StrikeRefuse
+	if least == 0 || len(s.Nodes) > 0 || isRare {
 		return true
 	}
 	hitsCoordinator := s.Topic != "" // that comes only once in a storm
