@@ -40,9 +40,14 @@ func (h *simHost) EnterWindow(name string) {
 	t.checkHeld("window " + name)
 	stall := w.cfg.OnWindow(h.inc.m, name)
 	if h.inc.gate() == nil && stall > 0 {
+		h.inc.stallsEnd = max(h.inc.stallsEnd, w.now.Add(stall))
 		t.io.wait(t, w.now.Add(stall), "stall", name)
 	}
 }
+
+// HasStalledTask reports whether a task of the machine's process is stalled in a protocol window. No scope ends that
+// wait.
+func HasStalledTask(m *Machine) bool { return m.Alive() && m.inc.stallsEnd >= m.inc.w.now }
 
 // BeginMetadataRead implements peek.Observer.
 func (h *simHost) BeginMetadataRead() func(uint64) {

@@ -69,6 +69,7 @@ type incarnation struct {
 	shortTimers map[host.Time]longtimer.Timer // that were started, by their deadlines
 	timerWaits  map[longtimer.Timer]int64     // the calls of InjectExpiry
 	vanishes    bool                          // its death resets no connection
+	stallsEnd   host.Time                     // when the last task that is stalled in a protocol window goes on
 
 	streams   map[string]int // generators given out by stream
 	ends      []*endpoint    // open connections

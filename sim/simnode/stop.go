@@ -10,6 +10,8 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
+const stallPoll = 10 * time.Millisecond
+
 // ErrLeak is returned for a node that has stopped in order, and not returned all that it had borrowed.
 var ErrLeak = errors.New("the node has stopped without returning")
 
@@ -18,6 +20,13 @@ var ErrLeak = errors.New("the node has stopped without returning")
 func Stop(sc *host.Scope, m *sim.Machine, stop func(*host.Scope) error) error {
 	if err := stop(sc); err != nil || sc.Err() != nil {
 		return err
+	}
+	// A stop cancels the tasks of requests without waiting for them. A stalled one returns its loans when it goes on.
+	for len(sim.Loans(m)) > 0 && sim.HasStalledTask(m) {
+		err := m.Host().Sleep(sc, stallPoll)
+		if err != nil {
+			return err
+		}
 	}
 	loans := sim.Loans(m)
 	if len(loans) > 0 {
