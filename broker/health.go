@@ -26,6 +26,7 @@ func (b *Broker) HealthFacts() health.Facts {
 	stuck := b.txns.Stuck()
 	f.StuckTransactions, f.StuckExample = stuck.Count, stuck.Example
 	f.QueueStall = b.messaging.Queues.Stall()
+	f.WALBudget.PutsPerSecond, f.WALBudget.HeldBack = b.gateway.HeldByWALBudget()
 	f.CoordinatorsFull = b.groups.Memory().Full()
 	f.ProducerRefusal = cmp.Or(b.partitions.ProducerRefusal(), b.txns.Refusal())
 	if b.router != nil {

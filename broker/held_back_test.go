@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/controller/health"
 )
 
 func TestAProducerWithFiveRequestsInFlightIsNamedWithItsCureAndThePrice(t *testing.T) {
@@ -35,12 +36,19 @@ func TestAProducerWithFiveRequestsInFlightIsNamedWithItsCureAndThePrice(t *testi
 			assert.Regexp(t, `budget of 10 PUTs.*batch\.size.*131 USD a month`, rows[0].Advice)
 		}
 		assert.Equal(t, map[string]int{"client": 0, "budget": 1, "unread": 0}, r.node.Broker().HeldBack()[0].Connections)
+		report := r.node.Health()
+		if assert.Len(t, report.Problems, 1) {
+			assert.Equal(t, health.WALBudgetHoldsClients, report.Problems[0].Cause)
+			assert.Regexp(t, `budget of 10 PUTs a second holds back 1 .* weir\.wal\.budget=20$`, report.Problems[0].Message)
+		}
+		assert.False(t, report.Outage())
 
 		c.RepeatUntilHeldBackIsKnown(func() {
 			producer.Send(produceOf(batchOf(batch.Plain(), "v")))
 			c.Must(c.Host.Sleep(c.Scope, 300*time.Millisecond))
 		})
 		assert.Empty(t, c.HeldBack(), "it merely sends little now")
+		assert.Empty(t, r.node.Health().Problems)
 		assert.Zero(t, r.node.Broker().HeldBack()[0].Unread)
 	})
 }

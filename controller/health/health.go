@@ -45,7 +45,7 @@ var Causes = []Cause{
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing, StoreCannotFence,
 	ZonalStoreFailing, ZonalStoreRefused, ZonalStoreMissing,
 	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded, ProducersRefused, CoordinatorMemoryFull,
-	FeatureLevelLow, Isolated, LinkFailed, PeerUnreachable, TaskFailing,
+	FeatureLevelLow, Isolated, LinkFailed, PeerUnreachable, TaskFailing, WALBudgetHoldsClients,
 }
 
 // How long a condition must last to count as a problem.
@@ -77,6 +77,7 @@ type Facts struct {
 	UploadStall, WALStall  time.Duration
 	WALFull                bool
 	WALStore               WALStoreFacts
+	WALBudget              BudgetFacts
 	ZonalStores            []Problem
 	FencingFault           string // why a store cannot fence, and the remedy
 
@@ -194,6 +195,7 @@ func Evaluate(f Facts) Report {
 	r.addLosses(f)
 	r.addLinks(f)
 	r.addFailingTasks(f.FailingTasks)
+	r.Problems = append(r.Problems, f.WALBudget.problems()...)
 	if f.LevelLow {
 		r.Problems = append(r.Problems, upgradeNeeded)
 	}

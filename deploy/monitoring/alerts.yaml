@@ -185,6 +185,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leaves {{ $value }} connections unread for most of the time"
           runbook: Their clients wait longer than request latency shows. weir connection list --held-back names them. Check the WAL and the object store, then raise --memory or add brokers.
+      - alert: WeirBudgetHoldsClientsBack
+        expr: sum by (job, instance) (weir_connections_held_back{cause="budget"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The WAL's request budget holds back {{ $value }} connections of {{ $labels.instance }}"
+          runbook: Their records wait in the clients. weir connection list --held-back names the setting to change in each, and the price of a higher weir.wal.budget.
       - alert: WeirListenerErrors
         expr: >-
           rate(weir_listener_errors_total[5m]) > 1

@@ -100,7 +100,9 @@ type Gateway struct {
 
 	unmatched loggedNames // zones of clients that are no broker's rack
 
-	budget atomic.Pointer[holdback.Budget] // see WatchWALBudget
+	// WatchWALBudget sets these.
+	budget       atomic.Pointer[holdback.Budget]
+	heldByBudget atomic.Int64
 
 	accepting atomic.Bool
 	suspended atomic.Bool // changes under mu, so that either add or Suspend marks a connection

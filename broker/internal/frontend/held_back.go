@@ -43,9 +43,29 @@ func (g *Gateway) WatchWALBudget(sc *host.Scope, stats func() wal.Stats, price P
 		after := stats()
 		waited := after.BudgetWait - before.BudgetWait
 		share := waited.Seconds() / budgetSampleEvery.Seconds()
-		g.budget.Store(&holdback.Budget{PutsPerSecond: after.Budget, WaitShare: share, Price: price})
+		budget := holdback.Budget{PutsPerSecond: after.Budget, WaitShare: share, Price: price}
+		g.budget.Store(&budget)
+		g.heldByBudget.Store(g.countHeldBy(budget))
 		before = after
 	}
+}
+
+// HeldByWALBudget returns the request budget, and how many connections it held back at its latest sample. Health probes
+// call it, and would take too long if each of them asked every connection.
+func (g *Gateway) HeldByWALBudget() (putsPerSecond float64, connections int) {
+	return g.walBudget().PutsPerSecond, int(g.heldByBudget.Load())
+}
+
+func (g *Gateway) countHeldBy(budget holdback.Budget) (connections int64) {
+	if !budget.Binds() {
+		return 0
+	}
+	for _, c := range g.openConns() {
+		if c.Flow.Report(budget).Cause == holdback.WALBudget {
+			connections++
+		}
+	}
+	return connections
 }
 
 func (g *Gateway) walBudget() holdback.Budget {

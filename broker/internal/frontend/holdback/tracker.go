@@ -19,6 +19,8 @@ const (
 	stalledShare = 0.75
 	// unreadShare is the part of a period for which the broker must have left a connection unread.
 	unreadShare = 0.5
+	// budgetShare is the part of the time, and of a client's latency, that the request budget must account for.
+	budgetShare = 0.25
 )
 
 // Cause says what holds a client back.
@@ -45,10 +47,12 @@ type Budget struct {
 	Price         PutPrice
 }
 
+// Binds reports whether the WAL's objects wait for the budget for a good part of the time.
+func (b Budget) Binds() bool { return b.PutsPerSecond > 0 && b.WaitShare >= budgetShare }
+
 // delays reports whether the budget accounts for a good part of an acknowledgement's latency.
 func (b Budget) delays(latency time.Duration) bool {
-	const part = 0.25
-	return b.PutsPerSecond > 0 && b.WaitShare >= part && 1/b.PutsPerSecond >= part*latency.Seconds()
+	return b.Binds() && 1/b.PutsPerSecond >= budgetShare*latency.Seconds()
 }
 
 // Report is what a Tracker knows of its connection. All but UnreadTotal describe the latest period.
