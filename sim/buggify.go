@@ -40,14 +40,15 @@ func (h *simHost) EnterWindow(name string) {
 	t.checkHeld("window " + name)
 	stall := w.cfg.OnWindow(h.inc.m, name)
 	if h.inc.gate() == nil && stall > 0 {
-		h.inc.stallsEnd = max(h.inc.stallsEnd, w.now.Add(stall))
+		h.inc.stalled++
 		t.io.wait(t, w.now.Add(stall), "stall", name)
+		h.inc.stalled--
 	}
 }
 
 // HasStalledTask reports whether a task of the machine's process is stalled in a protocol window. No scope ends that
 // wait.
-func HasStalledTask(m *Machine) bool { return m.Alive() && m.inc.stallsEnd >= m.inc.w.now }
+func HasStalledTask(m *Machine) bool { return m.Alive() && m.inc.stalled > 0 }
 
 // BeginMetadataRead implements peek.Observer.
 func (h *simHost) BeginMetadataRead() func(uint64) {

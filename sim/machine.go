@@ -69,7 +69,7 @@ type incarnation struct {
 	shortTimers map[host.Time]longtimer.Timer // that were started, by their deadlines
 	timerWaits  map[longtimer.Timer]int64     // the calls of InjectExpiry
 	vanishes    bool                          // its death resets no connection
-	stallsEnd   host.Time                     // when the last task that is stalled in a protocol window goes on
+	stalled     int                           // tasks that are stalled in a protocol window
 
 	streams   map[string]int // generators given out by stream
 	ends      []*endpoint    // open connections

@@ -343,3 +343,12 @@ func (e *brokerEpochs) stop(sc *host.Scope) bool {
 	}
 	return !rejoining
 }
+
+// HasDiscardedBroker reports whether the node's stop has interrupted the replacement of a fenced broker. Such a stop
+// discards the broker instead of draining it.
+func (n *Node) HasDiscardedBroker() bool {
+	e := &n.epochs
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.stopping && e.rejoining
+}

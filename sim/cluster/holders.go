@@ -75,7 +75,7 @@ func (h *holders) syncs(v *sim.Volume, path string, b []byte) {
 	// Clocks that run badly no lease promises to survive. A node that starts syncs what it finds (rule 18), and may be the
 	// only one to know yet that the WAL is its own again.
 	if n := h.r.on(h.r.w.Running()); n != nil && n.up != nil {
-		h.late = h.r.takenAway(path) && !n.clockDrifted()
+		h.late = h.r.takenAway(path) && !n.leaseDrifted()
 	}
 	h.r.crowd.Synced(v.Name()+"/"+path, b)
 	h.file = ""

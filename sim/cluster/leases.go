@@ -61,12 +61,16 @@ const toleratedDrift = 1_000
 // leader waits for those that its predecessor has granted.
 const driftLeases = 5
 
-// clockDrifted reports whether a monotonic clock has just run so badly that the node's lease promises nothing. Only its
-// own clock and those of the controllers measure that lease.
+// clockDrifted reports whether the node's monotonic clock has just run too badly to measure a lease.
 func (n *node) clockDrifted() bool {
 	since := n.r.w.Now().Add(-driftLeases * n.r.set.Cluster.Lease)
+	return n.m.ClockError(since).Drift > toleratedDrift
+}
+
+// leaseDrifted reports whether the node's lease promises nothing, because of its own clock or a controller's.
+func (n *node) leaseDrifted() bool {
 	return slices.ContainsFunc(n.r.nodes, func(other *node) bool {
-		return (other == n || other.Controller) && other.m.ClockError(since).Drift > toleratedDrift
+		return (other == n || other.Controller) && other.clockDrifted()
 	})
 }
 
@@ -86,21 +90,21 @@ func (r *run) leasesNested(s *metadata.State) {
 		if b, known := s.Broker(n.ID); !known || b.Epoch < epoch || b.Deregistered {
 			continue
 		}
-		// A drifting clock prolongs the read lease too, so this comes before the early fence.
-		if n.clockDrifted() {
-			n.beginStaleLease(epoch)
-			continue
-		}
 		mayBeEarly := n.fencedEarly == epoch || n.mayBeFencedEarly(s)
 		readsFreely := n.servedEpoch() == epoch && n.up.Broker().PeekReadLease()
-		if !mayBeEarly || readsFreely {
+		switch {
+		// A broker whose own clock has stood still can take a late grant for a fresh read lease.
+		case mayBeEarly && !readsFreely && !n.clockDrifted():
+			if n.fencedEarly != epoch {
+				r.work.Add(workLiveFences, 1)
+			}
+			n.fencedEarly = epoch
+		case n.leaseDrifted():
+			n.beginStaleLease(epoch)
+		default:
 			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return
 		}
-		if n.fencedEarly != epoch {
-			r.work.Add(workLiveFences, 1)
-		}
-		n.fencedEarly = epoch
 	}
 }
 

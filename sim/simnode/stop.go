@@ -22,7 +22,8 @@ func Stop(sc *host.Scope, m *sim.Machine, stop func(*host.Scope) error) error {
 		return err
 	}
 	// A stop cancels the tasks of requests without waiting for them. A stalled one returns its loans when it goes on.
-	for len(sim.Loans(m)) > 0 && sim.HasStalledTask(m) {
+	for stalled := sim.HasStalledTask(m); stalled && len(sim.Loans(m)) > 0; {
+		stalled = sim.HasStalledTask(m) // the sleep after the last stall is for the tasks that have waited behind it
 		err := m.Host().Sleep(sc, stallPoll)
 		if err != nil {
 			return err

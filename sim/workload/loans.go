@@ -22,11 +22,11 @@ const (
 
 // Stop is simnode.Stop. A leak fails the run.
 func (s *Supervisor) Stop(sc *host.Scope, stop func(*host.Scope) error) error {
-	if s.isReplacingBroker() {
-		return stop(sc)
-	}
+	serving := s.serving
 	err := simnode.Stop(sc, s.Machine, stop)
 	switch {
+	case errors.Is(err, simnode.ErrLeak) && serving.HasDiscardedBroker(): // as in an exit, nothing was waited for
+		return nil
 	case errors.Is(err, simnode.ErrLeak):
 		s.Crowd.fail(oracleLoans, "%s: %w", s.Machine.Name(), err)
 	case err != nil || sc.Err() != nil:
@@ -34,17 +34,6 @@ func (s *Supervisor) Stop(sc *host.Scope, stop func(*host.Scope) error) error {
 	}
 	s.Crowd.exercised.Add(WorkLoanAudits, 1)
 	return nil
-}
-
-// isReplacingBroker reports whether the node's broker has lost its lease. A stop then discards that broker and its
-// successor, as an exit does, and waits for neither to return anything.
-func (s *Supervisor) isReplacingBroker() bool {
-	b := s.serving.Broker()
-	if b == nil || s.serving.Standalone() {
-		return false
-	}
-	epoch, held := s.serving.Lease()
-	return !held || epoch != b.Epoch()
 }
 
 // auditLoans is called at the end of the judged time. Each pool of short-term loans must have been whole at some

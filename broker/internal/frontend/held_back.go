@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"math"
 	"strings"
 	"time"
 
@@ -43,7 +44,9 @@ func (g *Gateway) WatchWALBudget(sc *host.Scope, stats func() wal.Stats, price P
 		after := stats()
 		waited := after.BudgetWait - before.BudgetWait
 		share := waited.Seconds() / budgetSampleEvery.Seconds()
-		budget := holdback.Budget{PutsPerSecond: after.Budget, WaitShare: share, Price: price}
+		// The WAL keeps the budget as an interval, so 30 would otherwise be shown as 30.000000300000004.
+		putsPerSecond := math.Round(after.Budget*1000) / 1000
+		budget := holdback.Budget{PutsPerSecond: putsPerSecond, WaitShare: share, Price: price}
 		g.budget.Store(&budget)
 		g.heldByBudget.Store(g.countHeldBy(budget))
 		before = after
