@@ -2,7 +2,6 @@ package weirtest
 
 import (
 	"fmt"
-	"os"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -110,9 +109,8 @@ func (r *appRun) startCluster() (err error) {
 		Seed: r.spec.Seed, Brokers: r.app.Brokers, VolumeWAL: r.app.VolumeWAL, Epoch: appEpoch,
 		User: r.app.User, Password: r.app.Password, Refused: r.noteRefusedLogin,
 		Note: func(text string) { r.note(clusterSource, text) },
-	}
-	if os.Getenv(brokerLogVariable) != "" {
-		cfg.Log = lineWriter(func(line string) { r.log("weir", line) })
+		// Logging shifts the runtime's random numbers. If a run logged only on request, its failure could vanish then.
+		Log: lineWriter(r.logForBroker),
 	}
 	r.began = appEpoch
 	r.cluster, err = appcluster.Start(cfg)
@@ -183,6 +181,10 @@ func (r *appRun) note(source, text string) {
 
 func (r *appRun) log(source, text string) {
 	r.reporter.Note(trial.Entry{At: time.Since(r.began), Source: source, Text: text, IsLog: true})
+}
+
+func (r *appRun) logForBroker(line string) {
+	r.reporter.Note(trial.Entry{At: time.Since(r.began), Source: "weir", Text: line, IsLog: true, IsBrokerLog: true})
 }
 
 func (r *appRun) fail(signature, text string) {

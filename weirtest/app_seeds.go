@@ -18,10 +18,9 @@ import (
 
 // The environment variables of SimulateApp besides seedVariable.
 const (
-	faultsVariable    = "WEIRTEST_FAULTS"     // the numbers of the faults that may happen, "all" or "none"
-	callVariable      = "WEIRTEST_CALL"       // selects one of a test's calls of SimulateApp, from 1
-	brokerLogVariable = "WEIRTEST_BROKER_LOG" // adds the brokers' log to the timeline
-	debugVariable     = "WEIRTEST_DEBUG"      // runs one seed in the test's own process, for a debugger
+	faultsVariable = "WEIRTEST_FAULTS" // the numbers of the faults that may happen, "all" or "none"
+	callVariable   = "WEIRTEST_CALL"   // selects one of a test's calls of SimulateApp, from 1
+	debugVariable  = "WEIRTEST_DEBUG"  // runs one seed in the test's own process, for a debugger
 )
 
 const (

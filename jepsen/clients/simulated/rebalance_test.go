@@ -3,7 +3,11 @@
 package simulated
 
 import (
+	"bytes"
 	"context"
+	"os"
+	"os/exec"
+	"regexp"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -44,7 +48,9 @@ func watchPartitions(t testing.TB, w *weirtest.World, option kgo.Opt, wantsRebal
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(w.Addrs()...), kgo.Dialer(w.DialContext), option,
 		kgo.ConsumerGroup(groupName), kgo.ConsumeTopics(ordersTopic), kgo.OnPartitionsAssigned(count(&assigned)),
-		kgo.OnPartitionsRevoked(count(&revoked)), kgo.OnPartitionsLost(count(&lost)))
+		kgo.OnPartitionsRevoked(count(&revoked)), kgo.OnPartitionsLost(count(&lost)),
+		// As in Kafka, a new coordinator waits for the session of a classic member that left during the last generation.
+		kgo.SessionTimeout(10*time.Second))
 	must(t, err)
 	defer client.Close()
 	const longest = 50 * time.Minute
@@ -66,5 +72,22 @@ func watchPartitions(t testing.TB, w *weirtest.World, option kgo.Opt, wantsRebal
 	time.Sleep(15 * time.Second) // three heartbeats, and far less than the session of a visitor that has not left
 	if owned := assigned.Load() - revoked.Load() - lost.Load(); owned != 4 {
 		t.Fatalf("the member has %d of the 4 partitions after the faults", owned)
+	}
+}
+
+func TestTheBrokersLogDoesNotChangeARun(t *testing.T) {
+	replay := func(logVariable string) (hash string) {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestSeedsRebalanceAGroupOfOne$/^eager$")
+		cmd.Env = append(os.Environ(), "WEIRTEST_SEED=17", "WEIRTEST_FAULTS=all", "WEIRTEST_BROKER_LOG="+logVariable)
+		output, err := cmd.CombinedOutput()
+		hasLog := bytes.Contains(output, []byte("broker registered"))
+		if err != nil || hasLog != (logVariable != "") {
+			t.Fatalf("WEIRTEST_BROKER_LOG=%s: %v\n%s", logVariable, err, output)
+		}
+		return string(regexp.MustCompile(`trace hash \w+`).Find(output))
+	}
+	quiet, logged := replay(""), replay("1")
+	if quiet == "" || quiet != logged {
+		t.Errorf("the run has the %s, and with the brokers' log the %s", quiet, logged)
 	}
 }

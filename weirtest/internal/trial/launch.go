@@ -26,6 +26,8 @@ const (
 	stallChecks = 10
 	// exitGrace is the time that a process has to print its goroutines, and its children to close its output.
 	exitGrace = 10 * time.Second
+	// brokerLogVariable adds the brokers' log to the timeline.
+	brokerLogVariable = "WEIRTEST_BROKER_LOG"
 )
 
 // StartDirectory and StartEnvironment are those in which this process began. The test may change both before it
@@ -179,7 +181,7 @@ func (o *Outcome) add(m message) {
 	if m.Summary != nil {
 		o.Summary = *m.Summary
 	}
-	if m.Entry == nil {
+	if m.Entry == nil || m.Entry.IsBrokerLog && os.Getenv(brokerLogVariable) == "" {
 		return
 	}
 	o.Timeline = append(o.Timeline, *m.Entry)

@@ -24,6 +24,8 @@ type Entry struct {
 	// Request is the request of Run that has set that fault off, from 1.
 	Request int  `json:",omitempty"`
 	IsLog   bool `json:",omitempty"` // it is a log line, which a short timeline may leave out
+	// IsBrokerLog marks a line that an Outcome keeps only if the variable WEIRTEST_BROKER_LOG is set.
+	IsBrokerLog bool `json:",omitempty"`
 }
 
 // Failure is the first thing that went wrong in a run.
