@@ -29,10 +29,13 @@ const (
 	LevelSafeguards Level = 8
 	// LevelBoundedWork adds the formats that follow version 0.6.0, such as log compaction in steps.
 	LevelBoundedWork Level = 9
+	// LevelPipelining adds the formats that follow version 0.7.0, such as a transaction that begins before the previous
+	// one is complete.
+	LevelPipelining Level = 10
 	// LevelMinimum is the lowest level at which a broker runs. Below it, a node runs only its controller.
 	LevelMinimum = LevelBoundedWork
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
-	LevelNewest = LevelBoundedWork
+	LevelNewest = LevelPipelining
 )
 
 // Level returns the cluster's feature level.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/supervisor"
@@ -46,7 +47,8 @@ type State[K any] interface {
 // their clients retry at the next coordinator. Records that were already in the WAL may still become durable. They go
 // to State.Replay, so that the snapshot for the next coordinator matches the log exactly.
 //
-// Append, SetTimer, Expect, Pending, Reply and AfterDurable need the mutex: call them from State, Begin, Do or Ask.
+// Append, SetTimer, Expect, Pending, Reply, AfterDurable and AfterRecord need the mutex: call them from State, Begin,
+// Do or Ask.
 type Runtime[K, R any] struct {
 	sup      *supervisor.Supervisor
 	replica  *replica.Replica
@@ -181,11 +183,12 @@ func (rt *Runtime[K, R]) Reply(token uint64, response R) {
 	}
 }
 
-// Append queues a record for the log. key and id come back in State.Persisted.
-func (rt *Runtime[K, R]) Append(key K, id uint64, record []byte) {
+// Append queues a record for the log, and returns its number. key and id come back in State.Persisted.
+func (rt *Runtime[K, R]) Append(key K, id uint64, record []byte) (number int64) {
 	rt.appended++
 	rt.appends = append(rt.appends, &recordDraft[K, R]{rt: rt, key: key, id: id, record: record, number: rt.appended})
 	rt.unpark()
+	return rt.appended
 }
 
 // SetTimer schedules State.TimerFired. A timer cannot be canceled.
@@ -199,12 +202,16 @@ func (rt *Runtime[K, R]) SetTimer(at host.Time, key K) {
 
 // AfterDurable calls done under the mutex once every record appended so far is durable, which may be at once, or with
 // ErrNotCoordinator if the runtime stops first. done must not block.
-func (rt *Runtime[K, R]) AfterDurable(done func(error)) {
-	if rt.durable == rt.appended {
+func (rt *Runtime[K, R]) AfterDurable(done func(error)) { rt.AfterRecord(rt.appended, done) }
+
+// AfterRecord is AfterDurable for the records up to a number that Append has returned. No record has the number 0.
+func (rt *Runtime[K, R]) AfterRecord(number int64, done func(error)) {
+	if number <= rt.durable {
 		done(nil)
 		return
 	}
-	rt.barriers = append(rt.barriers, barrier{rt.appended, done})
+	i := sort.Search(len(rt.barriers), func(i int) bool { return rt.barriers[i].count > number })
+	rt.barriers = slices.Insert(rt.barriers, i, barrier{number, done})
 }
 
 // Settle waits until every record appended so far is durable. It fails if the runtime stops, as when the WAL dies.

@@ -13,11 +13,11 @@ const overlapMax = 8
 
 // enrollments lets the Produce requests of one connection wait for the transaction coordinator at the same time.
 //
-// In transaction version 2 the first batch for a partition adds it to the transaction, and that takes a write of the
-// coordinator. If the reader waited for it, five requests with new partitions would take five writes in a row. So each
-// such request gets a task, which enrolls (asks the coordinator to add the partitions) at once, but appends only after
-// the task before it has. Any other Produce request waits in the reader for the last task. Hence appends keep the order
-// of the requests.
+// The first batch of a transaction for a partition needs the coordinator's consent, which may take a write or a check
+// of its fence. If the reader waited for it, five requests with new partitions would take five of those in a row. So
+// each such request gets a task, which enrolls (asks the coordinator to add or verify the partitions) at once, but
+// appends only after the task before it has. Any other Produce request waits in the reader for the last task. Hence
+// appends keep the order of the requests.
 //
 // Only the reader task uses it.
 type enrollments struct {
@@ -47,7 +47,7 @@ func (e *enrollments) await(sc *host.Scope) error {
 // acks=0 may not, because the client's clean close would cancel the task. Nor may one that would exceed overlapMax.
 func (e *enrollments) mayOverlap(c *call) bool {
 	req := c.req.(*kmsg.ProduceRequest)
-	return c.version >= produceAdds && req.Acks != 0 && c.isChargedInFull() && (!e.pending() || e.tasks < overlapMax)
+	return req.Acks != 0 && c.isChargedInFull() && (!e.pending() || e.tasks < overlapMax)
 }
 
 // start enrolls and appends the prepared batches of a request in a task.

@@ -45,6 +45,7 @@ type conn struct {
 	steeredUntil host.Time // reader task only; see steer
 
 	enrollments enrollments  // reader task only
+	additions   int          // see startAddition; reader task only
 	held        *heldBatches // reader task only; nil until a batch has to wait for its partition
 
 	arriving *transfer.Hold // reader task only; nil until a request exceeds the read buffer

@@ -145,7 +145,8 @@ func (c *conn) answer(call *call) bool {
 // finish runs the call's handler, unless it has run already, and waits for its reply.
 func (c *conn) finish(call *call) (reply, error) {
 	if call.started != nil {
-		return call.started.await(), nil
+		r, err := call.started.Wait(nil, 0) // a handler ends with the connection's scope
+		return r.await(), err
 	}
 	r, err := call.api.finish(c.srv, c.sc, call)
 	if err != nil || r.pending == nil {
@@ -172,7 +173,9 @@ func (c *conn) startCommits() error {
 		if err != nil {
 			return err
 		}
-		next.started = &r
+		next.started = &host.Future[reply]{}
+		next.started.Init(c.srv.h)
+		next.started.Complete(r, nil)
 	}
 	return nil
 }

@@ -46,9 +46,9 @@ type call struct {
 	overhead    int64 // further units, for its decoded state
 	next        *call // behind it on the connection, until its turn
 
-	produce *produceCall // what beginProduce left for finishProduce
-	started *reply       // what its handler returned, if that ran before its turn; see startCommits
-	refused reply        // an answer that is ready before the request was decoded
+	produce *produceCall        // what beginProduce left for finishProduce
+	started *host.Future[reply] // of its handler, if that began before its turn; see startCommits and startAddition
+	refused reply               // an answer that is ready before the request was decoded
 	meter   callMeter
 	done    bool      // refused holds the answer
 	one     [1][]byte // for a reply of one buffer

@@ -95,7 +95,7 @@ func (c *Coordinator) now() txn.Now { return txn.Now{Time: c.h.Now(), Wall: c.h.
 // NewMachine implements replica.Kind.
 func (c *Coordinator) NewMachine(t *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &logPart{
-		c: c, topic: t.ID, replica: r, trimAt: r.Start, pending: map[string]int{},
+		c: c, topic: t.ID, replica: r, trimAt: r.Start, inFlight: map[string]recordsInFlight{},
 		completions: map[string]*supervisor.Gate{}, deliveries: map[string]*delivery{},
 		account: c.Groups.Memory().Account(coordinator.TransactionState),
 	}

@@ -28,8 +28,9 @@ const (
 )
 
 // Enroll asks a producer's coordinator, on this broker or another, and returns one error for each enrollment. A nil
-// error means that the coordinator has durably recorded the partition in the open transaction, whose marker will have
-// that ordinal. A participant must not open the transaction if it has applied a marker of that ordinal or a higher one.
+// error means that the coordinator has durably recorded or reserved the partition for the open transaction, whose
+// marker will have that ordinal.
+// A participant must not open the transaction if it has applied a marker of that ordinal or a higher one.
 //
 // The errors are those of package txn, replica.ErrUnknownPartition, and coordinator.ErrNotAvailable if the coordinator
 // did not respond. The first element of list gives the producer, and decides whether all partitions are added or only

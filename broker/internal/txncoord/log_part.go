@@ -1,6 +1,7 @@
 package txncoord
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal/stream"
 )
 
@@ -49,12 +51,18 @@ type logPart struct {
 	// Guarded by the runtime's mutex.
 	machine     *txn.Machine
 	durable     *txn.Store
-	pending     map[string]int              // by id: records that are not durable yet
+	inFlight    map[string]recordsInFlight  // by id
 	completions map[string]*supervisor.Gate // by id: opens when its decided transaction completes
 	deliveries  map[string]*delivery        // by id: its markers that are on their way
 	timerAt     host.Time                   // of the earliest timer; 0 if there is none
 	warnFullAt  host.Time
 	account     coordinator.Account
+}
+
+// recordsInFlight describes the records of one id that are not durable yet.
+type recordsInFlight struct {
+	count      int
+	lastNeeded int64 // the number of the last one that is not implied, for which responses wait
 }
 
 // Restore implements replica.Machine.
@@ -105,7 +113,7 @@ func (p *logPart) Serve() {
 		p.account.WeighWith(p.machine.Weigh)
 		p.account.Load(p.machine.Memory())
 		for _, e := range p.durable.Entries() {
-			p.sendMarkers(e)
+			p.sendMarkers(cmp.Or(e.Earlier, e))
 		}
 		p.flush()
 	})
@@ -142,24 +150,32 @@ func (p *logPart) update(change func()) {
 	})
 }
 
-// flush appends the machine's records and sets its timer; the mutex is held. It reports whether there were records.
-func (p *logPart) flush() bool {
+// flush appends the machine's records and sets its timer; the mutex is held. It reports whether responses have to wait
+// for any of those records.
+func (p *logPart) flush() (wrote bool) {
 	p.account.Set(p.machine.Memory())
-	records := p.machine.TakeRecords()
-	for _, r := range records {
-		p.pending[r.ID]++
-		p.Append(r.ID, 0, r.Data)
+	for _, r := range p.machine.TakeRecords() {
+		flight := p.inFlight[r.ID]
+		flight.count++
+		number := p.Append(r.ID, 0, r.Data)
+		if r.Implied {
+			probe.Hit(probe.BrokerReservedAdded)
+		} else {
+			flight.lastNeeded, wrote = number, true
+		}
+		p.inFlight[r.ID] = flight
 	}
 	if due := p.machine.Due(); due != 0 && (p.timerAt == 0 || due.Add(timeoutSlack) < p.timerAt) {
 		p.timerAt = due.Add(timeoutSlack)
 		p.SetTimer(p.timerAt, "")
 	}
-	return len(records) > 0
+	return wrote
 }
 
 // attempt runs a request on the machine and waits until its outcome may be reported: the id's records are durable, and
-// no other coordinator has taken over (rules 28 and 29). With txn.ErrConcurrent it also returns a gate, which opens
-// when the previous transaction has completed or the partition has stopped.
+// no other coordinator has taken over (rules 28 and 29). If the request has to wait for the previous transaction, it
+// also returns a gate, which opens when that has completed, or with an error when the partition has stopped. The outcome
+// is then txn.ErrConcurrent, or nil for an enrollment that needs no repeat.
 func (p *logPart) attempt(
 	sc *host.Scope, site callsite.Site, id string, request func(*txn.Machine) error,
 ) (*supervisor.Gate, error) {
@@ -177,37 +193,42 @@ func (p *logPart) attempt(
 func (p *logPart) ask(sc *host.Scope, id string, request func(*txn.Machine) error) (*supervisor.Gate, error) {
 	var gate *supervisor.Gate
 	var outcome error
-	var wrote bool
-	_, err := p.Ask(sc, func(token uint64) {
+	var needsProof bool
+	response := p.Submit(func(token uint64) {
 		p.machine.LimitMemory(p.account.FreeFor(id))
 		outcome = request(p.machine)
-		wrote = p.flush()
+		wrote := p.flush()
+		isRepeated := errors.Is(outcome, txn.ErrConcurrent) || errors.Is(outcome, txn.ErrNeedProducerID)
 		switch {
 		case errors.Is(outcome, txn.ErrConcurrent):
+			gate = p.completion(id)
+		case outcome == nil && p.machine.AwaitsMarkers(id):
+			probe.Hit(probe.BrokerTxnPipelined)
 			gate = p.completion(id)
 		case errors.Is(outcome, txn.ErrFull):
 			p.warnFull(id)
 		}
-		if gate != nil || p.pending[id] == 0 {
+		if isRepeated {
 			p.Reply(token, struct{}{})
 			return
 		}
-		p.AfterDurable(func(err error) {
+		needsProof = !wrote // a durable record of its own proves that this broker is still the coordinator
+		p.AfterRecord(p.inFlight[id].lastNeeded, func(err error) {
 			if err == nil {
 				p.Reply(token, struct{}{})
 			}
 		})
 	})
+	//guard:refuse ConfirmOwnership
+	if needsProof && !p.c.Storage.ConfirmOwnership(sc) {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	_, err := response.Wait(sc, 0)
 	switch {
 	case errors.Is(err, coordinator.ErrNotCoordinator):
 		return nil, err
 	case err != nil:
 		return nil, coordinator.ErrNotAvailable
-	// A durable record proves that this broker is still the coordinator. An answer without one needs a fence check, unless
-	// the caller is going to repeat the request.
-	//guard:refuse HoldsFence
-	case gate == nil && !wrote && !errors.Is(outcome, txn.ErrNeedProducerID) && !p.c.Storage.HoldsFence(sc):
-		return nil, coordinator.ErrNotCoordinator
 	}
 	return gate, outcome
 }
@@ -248,16 +269,18 @@ func (p *logPart) Persisted(id string, _ uint64, record []byte) {
 	if err := p.durable.Apply(record); err != nil {
 		invariant.Fail(invariant.StateMatchesLog, "transactional id %q: our own record: %v", id, err)
 	}
-	p.pending[id]--
+	flight := p.inFlight[id]
+	flight.count--
+	p.inFlight[id] = flight
 	// With no record of the id in flight, requests are answered from the machine without a wait. A failover must leave
 	// the next coordinator with the same state.
-	pending := p.pending[id]
+	pending := flight.count
 	if !invariant.Holds(pending > 0 || pending == 0 && p.machine.Agrees(p.durable, id), invariant.StateMatchesLog) {
 		invariant.Fail(invariant.StateMatchesLog, "transactional id %q: the machine differs from the log, "+
 			"which has %+v, with %d records in flight", id, p.durable.Get(id), pending)
 	}
 	if pending == 0 {
-		delete(p.pending, id)
+		delete(p.inFlight, id)
 	}
 	p.sendMarkers(p.durable.Get(id))
 	p.flush()
@@ -268,7 +291,7 @@ func (p *logPart) Stopped() {
 	p.stopped.Store(true)
 	p.account.Set(0)
 	for _, id := range slices.Sorted(maps.Keys(p.completions)) {
-		p.completions[id].Open(nil)
+		p.completions[id].Open(coordinator.ErrNotCoordinator)
 	}
 }
 

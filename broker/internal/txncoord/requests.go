@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/host"
 )
@@ -38,10 +39,15 @@ func (c *Coordinator) execute(
 		switch {
 		case completion != nil:
 			held, cancel := sc.Child(holdUntil)
-			timedOut := completion.Wait(held) != nil
+			waitErr := completion.Wait(held)
 			cancel()
-			if timedOut {
-				return err
+			switch {
+			case errors.Is(waitErr, coordinator.ErrNotCoordinator):
+				return waitErr
+			case waitErr != nil:
+				return txn.ErrConcurrent
+			case err == nil:
+				return nil
 			}
 		case errors.Is(err, txn.ErrNeedProducerID):
 			if r.FreshID, err = c.producerIDs.Next(sc); err != nil {
@@ -106,8 +112,11 @@ type Enrollment struct {
 // EnrollLocal serves an enrollment as the id's coordinator. It returns the ordinal and one error for each partition.
 func (c *Coordinator) EnrollLocal(sc *host.Scope, e Enrollment) (ordinal int64, errs []error) {
 	var enrolled []bool
+	var level metadata.Level
+	c.Member.Meta.Read(func(s *metadata.State) { level = s.Level() })
 	err := c.execute(sc, callsite.TxnEnroll, e.ID, e.Producer, func(m *txn.Machine, r txn.Request) (err error) {
 		if e.Add {
+			r.MayPipeline = level >= metadata.LevelPipelining
 			ordinal, err = m.Add(r, e.Partitions)
 		} else {
 			ordinal, enrolled, err = m.Verify(r, e.Partitions)
@@ -141,8 +150,7 @@ func (c *Coordinator) Describe(id string) (entry *txn.Entry, err error) {
 	}
 	err = p.Do(func() {
 		if e := p.durable.Get(id); e != nil {
-			entry = new(*e)
-			entry.Partitions = slices.Clone(e.Partitions)
+			entry = p.machine.Describe(e)
 		}
 	})
 	return entry, err
@@ -160,7 +168,7 @@ func (c *Coordinator) List() (list []txn.Entry, err error) {
 	for _, p := range c.router.Open() {
 		err := p.Do(func() {
 			for _, e := range p.durable.Entries() {
-				list = append(list, *e)
+				list = append(list, *p.machine.Unfinished(e))
 				list[len(list)-1].Partitions = nil
 			}
 		})

@@ -15,7 +15,8 @@ func (c *Coordinator) Unfinished() (count int, oldest time.Duration) {
 	now := c.h.Wall()
 	for _, p := range c.router.Open() {
 		_ = p.Do(func() { // a stopped partition's transactions belong to its successor
-			for _, e := range p.durable.Entries() {
+			for _, durable := range p.durable.Entries() {
+				e := p.machine.Unfinished(durable)
 				if e.Status != txn.Ongoing && !e.Status.Decided() {
 					continue
 				}

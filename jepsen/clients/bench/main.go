@@ -5,6 +5,7 @@
 //	deletion        sends while a large topic is deleted
 //	partitions      a restart with a million partitions
 //	object-wal      the object WAL without and with zonal stores, and the sizes of weir init
+//	transactions    the WAL rounds of each client's read-process-write loop
 //	release         this tree beside an earlier release
 //	publish         writes the saved parts of make figures into the pages
 //
@@ -46,7 +47,7 @@ func main() {
 func run(args []string) error {
 	commands := map[string]command{
 		"kafka": &oneNode{}, "kafka-cluster": &threeNodes{}, "deletion": &deletion{}, "partitions": &manyPartitions{},
-		"object-wal": &objectWALTable{}, "release": &releaseTable{},
+		"object-wal": &objectWALTable{}, "transactions": &transactionTable{}, "release": &releaseTable{},
 	}
 	if len(args) > 0 && args[0] == "publish" {
 		return runPublish(args[1:])

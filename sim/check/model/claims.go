@@ -35,6 +35,7 @@ func All() []*Claims {
 		claims(sweep()),
 		claims(holder()),
 		claims(zonal()),
+		claims(transaction()),
 	}
 }
 

@@ -4,10 +4,13 @@
 //	Empty ─▶ Ongoing ─▶ PrepareCommit ─▶ CompleteCommit ─▶ Ongoing, Empty or Dead
 //	            └─────▶ PrepareAbort  ─▶ CompleteAbort  ─▶ likewise
 //
+// A pipelined transaction goes from PrepareCommit or PrepareAbort straight to Ongoing; see pipeline.go.
+//
 // A [Machine] changes its state at once and queues a record for each change, so that consecutive changes share a WAL
 // write. Its caller must:
 //
 //   - append the records in order;
-//   - hold each response until the records of its transactional id are durable;
+//   - hold each response until the records of its transactional id are durable, except for the implied ones;
+//   - hold each enrollment while [Machine.AwaitsMarkers];
 //   - send markers only once the Prepare record is durable, and call [Machine.Complete] when all of them are.
 package txn

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/internal/stamp"
@@ -65,10 +66,11 @@ func comparePartitions(a, b Partition) int {
 
 // Entry is the state of one transactional id. As a record, its Partitions are those that the record adds.
 type Entry struct {
-	ID       string
-	Status   Status
-	seen     stamp.Seen // by ExpireIdle, since the last change; it is not stored
-	Producer Producer
+	ID        string
+	Status    Status
+	Pipelined bool       // the transaction is Ongoing, and began before the previous one was complete
+	seen      stamp.Seen // by ExpireIdle, since the last change; it is not stored
+	Producer  Producer
 	// Previous is the id and epoch from before the last epoch bump, which a client still sends if it missed that response.
 	// It is NoProducer if the bump fenced the client, and once the next transaction has begun.
 	Previous  Producer
@@ -77,6 +79,20 @@ type Entry struct {
 	// StartMs is when the latest transaction began, or -1. UpdateMs is the last change. Both are Unix milliseconds.
 	StartMs, UpdateMs int64
 	Partitions        []Partition // sorted
+	// Earlier is the decided transaction behind which a pipelined one began, and otherwise nil. A Store derives it.
+	Earlier *Entry
+}
+
+func (e *Entry) has(x Partition) bool {
+	_, found := slices.BinarySearchFunc(e.Partitions, x, comparePartitions)
+	return found
+}
+
+// lacking returns the partitions that e does not have, in order and once each.
+func (e *Entry) lacking(partitions []Partition) []Partition {
+	list := slices.DeleteFunc(slices.Clone(partitions), e.has)
+	slices.SortFunc(list, comparePartitions)
+	return slices.Compact(list)
 }
 
 // mayBecome reports whether a Machine can follow e, which is nil for an unknown id, with the record next.
@@ -92,7 +108,7 @@ func (e *Entry) mayBecome(next *Entry) bool {
 		return true
 	case e.Status == Ongoing:
 		return next.Status.open() && next.Ordinal == e.Ordinal && next.Producer.ID == e.Producer.ID
-	case e.Status.Decided():
+	case e.Status.Decided() && !next.Pipelined:
 		complete := next.Status == CompleteCommit || next.Status == CompleteAbort
 		return complete && next.Status.committed() == e.Status.committed() && next.Producer == e.Producer
 	case next.Status == Ongoing:

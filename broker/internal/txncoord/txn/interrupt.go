@@ -28,6 +28,7 @@ func (m *Machine) Interrupt(now Now, id string) {
 	}
 	e.Status, e.Producer.Epoch, e.StartMs = Empty, exhausted, -1
 	delete(m.deadlines, id)
+	delete(m.markerWaits, id)
 	m.write(now, e)
 }
 
@@ -39,7 +40,7 @@ func (m *Machine) InterruptAll(now Now) {
 			continue
 		}
 		m.interrupting[e.ID] = true
-		if e.Status == Ongoing {
+		if e.Status == Ongoing && !m.AwaitsMarkers(e.ID) {
 			m.decide(now, *e, PrepareAbort, e.Producer, NoProducer)
 		}
 	}
@@ -106,7 +107,8 @@ func (m *Machine) Fates(list []OpenOn) []Fate {
 	fates := make([]Fate, len(list))
 	for _, e := range m.store.entries { // a producer id has one entry, so the order does not matter
 		for _, i := range asked[e.Producer.ID] {
-			if e.Status.open() && e.has(list[i].Partition) {
+			x := list[i].Partition
+			if e.Status.open() && e.has(x) || m.AwaitsMarkers(e.ID) && e.Earlier.has(x) {
 				fates[i] = Pending
 			} else if e.Status == CompleteCommit && e.Ordinal == list[i].Ordinal {
 				fates[i] = Committed

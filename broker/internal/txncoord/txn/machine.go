@@ -34,12 +34,16 @@ type Request struct {
 	FreshID  int64 // a producer id that was never used, or -1
 	// Reserved lets a new id take some of the room that is kept for the partitions of open transactions.
 	Reserved bool
+	// MayPipeline lets Add begin a transaction before the previous one is complete. It needs feature level 10.
+	MayPipeline bool
 }
 
 // Record is an encoded record with its transactional id.
 type Record struct {
 	ID   string
 	Data []byte
+	// Implied says that a new coordinator would make the same change, so that no response has to wait for the record.
+	Implied bool
 }
 
 // Machine coordinates the transactional ids of one partition of the transaction log.
@@ -52,23 +56,29 @@ type Machine struct {
 	store     *Store // includes records that are not durable yet
 	maxBytes  int
 	records   []Record
-	deadlines map[string]host.Time // of the Ongoing transactions
+	deadlines map[string]host.Time // of the Ongoing transactions that await no markers
 	due       host.Time            // no deadline is earlier; 0 if there is none
 	clock     stamp.Clock
 
 	freeForNew, freeForGrowth int // see LimitMemory
 
 	Losses       Losses
-	interrupting map[string]bool // ids that Complete interrupts
+	interrupting map[string]bool       // ids that Complete interrupts
+	markerWaits  map[string]markerWait // by id
 }
 
 // NewMachine takes over store, whose snapshot it keeps within maxBytes.
 func NewMachine(now Now, store *Store, maxBytes int) *Machine {
-	m := &Machine{store: store, maxBytes: maxBytes, deadlines: map[string]host.Time{}, interrupting: map[string]bool{}}
+	m := &Machine{
+		store: store, maxBytes: maxBytes, deadlines: map[string]host.Time{}, interrupting: map[string]bool{},
+		markerWaits: map[string]markerWait{},
+	}
 	m.LimitMemory(math.MaxInt, math.MaxInt)
 	for _, e := range store.Entries() {
-		if e.Status == Ongoing {
-			m.setDeadline(now, e)
+		if e.Earlier != nil {
+			m.resume(now, e)
+		} else if e.Status == Ongoing {
+			m.setDeadline(now, e.ID, e.StartMs, e.TimeoutMs)
 		}
 	}
 	return m
@@ -109,12 +119,15 @@ func (m *Machine) TakeRecords() (records []Record) {
 // write queues and applies a record that changes an id to e and adds partitions.
 func (m *Machine) write(now Now, e Entry, added ...Partition) {
 	old := m.store.Get(e.ID)
-	if !invariant.Holds(old.mayBecome(&e), invariant.TxnTransition) {
+	e.Pipelined = e.Pipelined && e.Status == Ongoing
+	isLegal := old.mayBecome(&e) && (e.Pipelined || !m.AwaitsMarkers(e.ID))
+	if !invariant.Holds(isLegal, invariant.TxnTransition) {
 		invariant.Fail(invariant.TxnTransition, "%+v becomes %+v", old, e)
 	}
 	e.UpdateMs, e.Partitions = now.Wall, added
 	e.seen = 0
-	m.records = append(m.records, Record{e.ID, e.appendTo(make([]byte, 0, e.size()))})
+	data := e.appendTo(make([]byte, 0, recordSize(len(e.ID), len(added))))
+	m.records = append(m.records, Record{ID: e.ID, Data: data, Implied: e.Pipelined && old.reserves(added)})
 	m.store.apply(e)
 }
 
@@ -152,7 +165,7 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 		e.Ordinal = old.Ordinal
 	case r.Producer != NoProducer && r.Producer != old.Previous && old.check(r.Producer) != nil:
 		return NoProducer, ErrFenced
-	case old.Status.Decided():
+	case old.Status.Decided(), m.AwaitsMarkers(r.ID):
 		return NoProducer, ErrConcurrent
 	case old.Status == Ongoing:
 		m.decide(r.Now, *old, PrepareAbort, old.Producer.bumped(), r.Producer)
@@ -200,11 +213,6 @@ func (e *Entry) check(p Producer) error {
 	return nil
 }
 
-func (e *Entry) has(x Partition) bool {
-	_, found := slices.BinarySearchFunc(e.Partitions, x, comparePartitions)
-	return found
-}
-
 // Add enrolls partitions, and begins a transaction if none is open. It returns the transaction's ordinal.
 func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err error) {
 	old := m.store.Get(r.ID)
@@ -214,29 +222,43 @@ func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err err
 	if err := old.check(r.Producer); err != nil {
 		return -1, err
 	}
-	if old.Status.Decided() {
-		return -1, ErrConcurrent
-	}
-	added := slices.DeleteFunc(slices.Clone(partitions), old.has)
-	slices.SortFunc(added, comparePartitions)
-	added = slices.Compact(added)
 	e := *old
+	if e.Status != Ongoing {
+		e.Status, e.Previous, e.Ordinal, e.StartMs = Ongoing, NoProducer, e.Ordinal+1, r.Wall
+		e.Pipelined, e.Partitions = old.Status.Decided(), nil
+	}
+	added := e.lacking(partitions)
+	growth := len(added) * partitionBytes
 	switch {
+	case old.Status == Ongoing && len(added) == 0:
+		return e.Ordinal, nil
 	case len(e.Partitions)+len(added) > MaxPartitions:
 		return -1, ErrTooLarge
-	case m.store.size+len(added)*partitionBytes > m.maxBytes, heapOf(len(added)*partitionBytes) > m.freeForGrowth:
+	case old.Status.Decided():
+		// Without room for both transactions it waits, because ErrFull would be fatal to the producer.
+		if !r.MayPipeline || m.interrupting[r.ID] || !m.hasRoomToGrow(recordSize(len(e.ID), len(added))) {
+			return -1, ErrConcurrent
+		}
+		m.markerWaits[e.ID] = markerWait{restartsTimeout: true}
+	case !m.hasRoomToGrow(growth):
 		return -1, ErrFull
-	case e.Status != Ongoing:
-		e.Status, e.Previous, e.Ordinal, e.StartMs = Ongoing, NoProducer, e.Ordinal+1, r.Wall
-		m.setDeadline(r.Now, &e)
-	case len(added) == 0:
-		return e.Ordinal, nil
+	case old.Status != Ongoing:
+		m.setDeadline(r.Now, e.ID, e.StartMs, e.TimeoutMs)
 	}
-	for ; len(added) > recordPartitions; added = added[recordPartitions:] {
-		m.write(r.Now, e, added[:recordPartitions]...)
-	}
-	m.write(r.Now, e, added...)
+	m.writeAdded(r.Now, e, added)
 	return e.Ordinal, nil
+}
+
+func (m *Machine) hasRoomToGrow(bytes int) bool {
+	return m.store.size+bytes <= m.maxBytes && heapOf(bytes) <= m.freeForGrowth
+}
+
+// writeAdded writes e with further partitions, in as many records as they need.
+func (m *Machine) writeAdded(now Now, e Entry, added []Partition) {
+	for ; len(added) > recordPartitions; added = added[recordPartitions:] {
+		m.write(now, e, added[:recordPartitions]...)
+	}
+	m.write(now, e, added...)
 }
 
 // Verify reports for each partition whether it belongs to the producer's ongoing transaction.
@@ -271,6 +293,8 @@ func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
 		decision = PrepareCommit
 	}
 	switch {
+	case m.AwaitsMarkers(r.ID): // this transaction's marker could overtake the previous one's, and end its records
+		return NoProducer, ErrConcurrent
 	case e.Status == Ongoing && bump:
 		m.decide(r.Now, *e, decision, e.Producer.bumped(), e.Producer)
 	case e.Status == Ongoing:
@@ -305,12 +329,16 @@ func (m *Machine) decide(now Now, e Entry, decision Status, producer, previous P
 
 // Complete ends a decided transaction whose markers are all durable.
 func (m *Machine) Complete(now Now, id string) {
+	e := *m.store.Get(id)
+	if m.AwaitsMarkers(id) {
+		m.endMarkerWait(now, e)
+		return
+	}
 	if m.interrupting[id] {
 		delete(m.interrupting, id)
 		m.Interrupt(now, id)
 		return
 	}
-	e := *m.store.Get(id)
 	if e.Status == PrepareCommit {
 		e.Status = CompleteCommit
 	} else {
@@ -321,10 +349,10 @@ func (m *Machine) Complete(now Now, id string) {
 
 // setDeadline converts a transaction's remaining time to a deadline on the monotonic clock. The remaining time is
 // clamped to the transaction's timeout, however wrong the wall clocks are.
-func (m *Machine) setDeadline(now Now, e *Entry) {
-	elapsed := min(max(now.Wall-e.StartMs, 0), int64(e.TimeoutMs))
-	at := now.Time.Add(time.Duration(int64(e.TimeoutMs)-elapsed+1) * time.Millisecond)
-	m.deadlines[e.ID] = at
+func (m *Machine) setDeadline(now Now, id string, startMs int64, timeoutMs int32) {
+	elapsed := min(max(now.Wall-startMs, 0), int64(timeoutMs))
+	at := now.Time.Add(time.Duration(int64(timeoutMs)-elapsed+1) * time.Millisecond)
+	m.deadlines[id] = at
 	if m.due == 0 || at < m.due {
 		m.due = at
 	}

@@ -22,7 +22,10 @@ type model struct {
 func (m *model) request(t *rapid.T) Request {
 	m.nextID++
 	age := rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "age")
-	return Request{at(m.elapsed), "id", m.granted[max(0, len(m.granted)-1-age)], m.nextID, false}
+	return Request{
+		Now: at(m.elapsed), ID: "id", Producer: m.granted[max(0, len(m.granted)-1-age)], FreshID: m.nextID,
+		MayPipeline: m.pipelines,
+	}
 }
 
 func (m *model) grant(t *rapid.T, p Producer, err error) {

@@ -16,6 +16,10 @@ var ErrCorrupt = errors.New("transaction log is corrupt")
 const (
 	recordMagic   = 'T'
 	formatVersion = 1
+	// pipelinedVersion has the same layout, and marks a record of a pipelined transaction. It needs feature level 10.
+	pipelinedVersion = 2
+	// storedPartitionsMax exceeds MaxPartitions, because a new coordinator adds the reserved partitions of a transaction.
+	storedPartitionsMax = 2 * MaxPartitions
 
 	recordPrefix   = 9  // magic, version, status, id length, partition count
 	recordFields   = 48 // from the producer id to the update time
@@ -29,12 +33,23 @@ func recordSize(idBytes, partitions int) int {
 	return recordPrefix + recordFields + idBytes + partitions*partitionBytes + checksumBytes
 }
 
-func (e *Entry) size() int { return recordSize(len(e.ID), len(e.Partitions)) }
+// size returns the bytes that e takes in a snapshot.
+func (e *Entry) size() int {
+	size := recordSize(len(e.ID), len(e.Partitions))
+	if e.Earlier != nil {
+		size += e.Earlier.size()
+	}
+	return size
+}
 
 // appendTo appends e as a record.
 func (e *Entry) appendTo(p []byte) []byte {
 	be, start := binary.BigEndian, len(p)
-	p = append(p, recordMagic, formatVersion, byte(e.Status))
+	version := byte(formatVersion)
+	if e.Pipelined {
+		version = pipelinedVersion
+	}
+	p = append(p, recordMagic, version, byte(e.Status))
 	p = be.AppendUint16(p, uint16(len(e.ID)))
 	p = be.AppendUint32(p, uint32(len(e.Partitions)))
 	for _, producer := range [...]Producer{e.Producer, e.Previous} {
@@ -60,14 +75,18 @@ func DecodeRecord(record []byte) (Entry, error) {
 	return e, err
 }
 
+func isKnown(version byte, status Status) bool {
+	return version == formatVersion && status <= Dead || version == pipelinedVersion && status == Ongoing
+}
+
 // decodeRecord reads one record off p.
 func decodeRecord(p []byte) (e Entry, rest []byte, err error) {
 	be := binary.BigEndian
-	if len(p) < recordPrefix || p[0] != recordMagic || p[1] != formatVersion || Status(p[2]) > Dead {
+	if len(p) < recordPrefix || p[0] != recordMagic || !isKnown(p[1], Status(p[2])) {
 		return e, nil, fmt.Errorf("%w: unknown record header %x", ErrCorrupt, p[:min(len(p), 3)])
 	}
 	idBytes, count := int(be.Uint16(p[3:])), be.Uint32(p[5:])
-	if count > MaxPartitions || recordSize(idBytes, int(count)) > len(p) {
+	if count > storedPartitionsMax || recordSize(idBytes, int(count)) > len(p) {
 		return e, nil, fmt.Errorf("%w: a record with %d partitions in %d bytes", ErrCorrupt, count, len(p))
 	}
 	end := recordSize(idBytes, int(count)) - checksumBytes
@@ -76,7 +95,7 @@ func decodeRecord(p []byte) (e Entry, rest []byte, err error) {
 	}
 	f := p[recordPrefix:end]
 	e = Entry{
-		ID: string(f[recordFields : recordFields+idBytes]), Status: Status(p[2]),
+		ID: string(f[recordFields : recordFields+idBytes]), Status: Status(p[2]), Pipelined: p[1] == pipelinedVersion,
 		Producer:  Producer{int64(be.Uint64(f)), int16(be.Uint16(f[8:]))},
 		Previous:  Producer{int64(be.Uint64(f[10:])), int16(be.Uint16(f[18:]))},
 		TimeoutMs: int32(be.Uint32(f[20:])), Ordinal: int64(be.Uint64(f[24:])),

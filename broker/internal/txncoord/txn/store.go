@@ -47,6 +47,9 @@ func (s *Store) Snapshot() []byte {
 	p := append(make([]byte, 0, s.size), snapshotMagic...)
 	p = binary.BigEndian.AppendUint32(p, uint32(len(s.entries)))
 	for _, e := range s.Entries() {
+		if e.Earlier != nil {
+			p = e.Earlier.appendTo(p)
+		}
 		p = e.appendTo(p)
 	}
 	return p
@@ -63,10 +66,18 @@ func (s *Store) Apply(record []byte) error {
 
 func (s *Store) apply(e Entry) {
 	var kept []Partition
+	e.Earlier = nil
 	if old := s.entries[e.ID]; old != nil {
 		s.size -= old.size()
 		if old.Ordinal == e.Ordinal && e.Status.open() {
 			kept = old.Partitions
+		}
+		switch {
+		case !e.Pipelined:
+		case old.Ordinal == e.Ordinal:
+			e.Earlier = old.Earlier
+		case old.Status.Decided():
+			e.Earlier = old
 		}
 	}
 	if e.Status == Dead {
@@ -90,9 +101,13 @@ func (s *Store) Outdate() {
 	for _, old := range s.Entries() {
 		e := *old
 		e.Producer.Epoch, e.Previous, e.Partitions = exhausted, NoProducer, nil // apply keeps the partitions
-		if e.Status == Ongoing {
-			e.Status = PrepareAbort
-		} else if !e.Status.Decided() {
+		switch {
+		case e.Earlier != nil: // an abort would drop the previous transaction's markers, so it times out after them
+			e.Earlier.Producer.Epoch = exhausted
+			e.TimeoutMs = 1
+		case e.Status == Ongoing:
+			e.Status, e.Pipelined = PrepareAbort, false
+		case !e.Status.Decided():
 			e.Status = Dead
 		}
 		s.apply(e)

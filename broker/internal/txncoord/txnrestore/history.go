@@ -125,6 +125,9 @@ func (h *history) addLog(records []txn.Entry) {
 
 // addEntry adds the final state of a transactional id.
 func (h *history) addEntry(e *txn.Entry) {
+	if e.Earlier != nil {
+		h.addEntry(e.Earlier)
+	}
 	if t := h.addRecord(e); t != nil && len(e.Partitions) > 0 {
 		t.fromStart = true
 	}

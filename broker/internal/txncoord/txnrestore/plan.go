@@ -48,6 +48,12 @@ func (h *history) plan(consistent, partitionsLost bool) *plan {
 
 // preparing reports whether t is the transaction whose markers the coordinator was sending.
 func (p *planner) preparing(t *transaction) bool {
+	if p.entry != nil && p.entry.Earlier != nil && p.entry.Earlier.Ordinal == t.ordinal {
+		// No record says that these markers were written, but records of the next transaction prove it.
+		return !slices.ContainsFunc(p.order, func(x *progress) bool {
+			return x.open != nil && x.open.Abort.Ordinal > t.ordinal
+		})
+	}
 	return p.entry != nil && p.entry.Status.Decided() && p.entry.Ordinal == t.ordinal
 }
 
@@ -94,6 +100,8 @@ func (p *planner) identify(x *progress) *transaction {
 			return t
 		case x.open.InDoubt: // a gap may hide a marker, so the order of the transactions proves nothing
 		case fits && t.partitions[x.id] && (t.ordinal == next || p.consistent && p.current(t)):
+			return t
+		case fits && t.ordinal == next && t.outcome == undecided && p.current(t): // x may only have been reserved
 			return t
 		case t.ordinal == next && t.listed() && !t.partitions[x.id]:
 			next++

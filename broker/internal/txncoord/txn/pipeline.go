@@ -1,0 +1,80 @@
+package txn
+
+import "slices"
+
+// A transaction is pipelined if it begins while the markers of the previous one are outstanding. Its first record then
+// shares a WAL write with those markers, instead of following them (rule 121). No record says that the markers are
+// written, so the entry keeps the previous transaction until this one is decided, and a new coordinator sends them
+// again.
+//
+// The partitions of the previous transaction are thereby reserved (rule 122). A new coordinator adds them all, so the
+// record that adds one of them is implied, and no response waits for it.
+
+// markerWait is a pipelined transaction's wait for the markers of the previous one.
+type markerWait struct {
+	// restartsTimeout says that the producer has not been told of the transaction yet. Without it, a partition that
+	// takes long to fail over would use up the timeout before the producer could write.
+	restartsTimeout bool
+}
+
+// AwaitsMarkers reports whether the id's transaction is pipelined, and the previous one is not complete. The caller
+// must not confirm an enrollment then, because a marker of the previous transaction would end this one's records.
+func (m *Machine) AwaitsMarkers(id string) bool {
+	_, awaits := m.markerWaits[id]
+	return awaits
+}
+
+// reserves reports whether all the partitions are reserved for e's transaction.
+func (e *Entry) reserves(partitions []Partition) bool {
+	return e.Earlier != nil && !slices.ContainsFunc(partitions, func(x Partition) bool { return !e.Earlier.has(x) })
+}
+
+// resume takes over a pipelined transaction. An earlier coordinator may have confirmed any reserved partition, which
+// would keep its records open for ever if it got no marker.
+func (m *Machine) resume(now Now, e *Entry) {
+	m.markerWaits[e.ID] = markerWait{}
+	reserved := e.lacking(e.Earlier.Partitions)
+	if len(reserved) > 0 {
+		m.writeAdded(now, *e, reserved)
+	}
+}
+
+// endMarkerWait lets a pipelined transaction proceed.
+func (m *Machine) endMarkerWait(now Now, e Entry) {
+	if m.markerWaits[e.ID].restartsTimeout {
+		m.setDeadline(now, e.ID, now.Wall, e.TimeoutMs)
+	} else {
+		m.setDeadline(now, e.ID, e.StartMs, e.TimeoutMs)
+	}
+	delete(m.markerWaits, e.ID)
+	if m.interrupting[e.ID] {
+		m.decide(now, e, PrepareAbort, e.Producer, NoProducer)
+	}
+}
+
+// Unfinished returns the oldest transaction of a durable entry that is not complete. That is the one to show to an
+// operator, because it holds back the other.
+func (m *Machine) Unfinished(durable *Entry) *Entry {
+	if durable.Earlier != nil && m.AwaitsMarkers(durable.ID) {
+		return durable.Earlier
+	}
+	return durable
+}
+
+// Describe returns a copy of Unfinished. It has the partitions whose records are implied, because their producer may
+// already know that they were added.
+func (m *Machine) Describe(durable *Entry) *Entry {
+	e := *m.Unfinished(durable)
+	e.Partitions = slices.Clone(e.Partitions)
+	live := m.store.Get(e.ID)
+	if e.Earlier == nil || live == nil || live.Ordinal != e.Ordinal {
+		return &e
+	}
+	for _, x := range durable.lacking(live.Partitions) {
+		if e.Earlier.has(x) {
+			e.Partitions = append(e.Partitions, x)
+		}
+	}
+	slices.SortFunc(e.Partitions, comparePartitions)
+	return &e
+}
