@@ -218,7 +218,7 @@ func TestARequestIsHeldForALimitedTimeWhileMarkersAreOutstanding(t *testing.T) {
 		assert.Equal(t, "PrepareCommit", s.describe(c).State)
 	})
 	r.World.Heal()
-	r.coordinatorOf(s, "CompleteCommit")
+	r.coordinatorOf(s, "Ongoing") // the request has begun the next transaction, as if its response had been lost
 	r.requireOutcome(true)
 }
 

@@ -261,7 +261,7 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 		require.NoError(t, err)
 		wg.Go(func() { nodes[i], errs[i] = node.Start(h.Root(), aliasedHost{h, &actual, o.shift}, cfg) })
 	}
-	if f.nodes > 1 && !f.converts && f.level < metadata.LevelMinimum {
+	if f.nodes > 1 && !f.converts && f.level < metadata.LevelNewest {
 		f.raiseLevel(t, aliasedHost{fixtureHost(t, dir, ""), &actual, 0}, strings.Fields(string(recorded)))
 	}
 	wg.Wait()
@@ -281,8 +281,8 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 	return o
 }
 
-// raiseLevel does what weir cluster upgrade does. The brokers wait for it, so they recover the old WALs at the new
-// level.
+// raiseLevel does what weir cluster upgrade does. Below the minimum the brokers wait for it, so they recover the old
+// WALs at the new level.
 func (f fixture) raiseLevel(t *testing.T, h host.Host, addresses []string) {
 	sc := fixtureHost(t, t.TempDir(), "").Root()
 	strangers := rpc.NewPool(sc, h, rpc.PoolConfig{Node: -1})

@@ -199,12 +199,19 @@ func TestUpgradeFromTheLastRelease(t *testing.T) {
 func rollBackAndForth(d *deployment, released, current string) {
 	c := d.client()
 	finish := c.load()
-	d.roll(current)
+	if len(d.Nodes()) == 1 { // it would raise its level by itself
+		d.roll(current, "--max-feature-level", fmt.Sprint(releases[len(releases)-1].level))
+	} else {
+		d.roll(current)
+	}
 	c.commit("group", 1)
 	require.NoError(d.t, d.Kill(1))
 	d.roll(released)
 	c.requireCommitted("group", 1)
 	d.roll(current)
+	if len(d.Nodes()) > 1 {
+		d.requireOutput("upgrade", fmt.Sprintf("to %d", metadata.LevelNewest))
+	}
 	finish()
 	c.requireCommitted("group", 1)
 	d.down()

@@ -44,9 +44,9 @@ type conn struct {
 
 	steeredUntil host.Time // reader task only; see steer
 
-	enrollments enrollments  // reader task only
-	additions   int          // see startAddition; reader task only
-	held        *heldBatches // reader task only; nil until a batch has to wait for its partition
+	enrollments enrollments    // reader task only
+	latest      latestRequests // reader task only
+	held        *heldBatches   // reader task only; nil until a batch has to wait for its partition
 
 	arriving *transfer.Hold // reader task only; nil until a request exceeds the read buffer
 	credit   int            // reader task only; about the largest of its recent such requests
@@ -64,7 +64,7 @@ type conn struct {
 	pace     replica.Pace      // responder only
 	served   servedPartition   // responder only; where its latest response with records ended
 
-	caughtUpAt host.Time // responder only; see call.catchUp
+	caughtUpAt host.Time // see call.catchUp; the handlers that use it run one at a time
 
 	inFlight    atomic.Int32 // requests whose responses have not been written, or about closedIdle
 	respondedAt atomic.Int64 // the host.Time of the latest response

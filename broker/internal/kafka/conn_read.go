@@ -330,7 +330,7 @@ func (c *conn) admit(key int16, frame []byte, needsCopy bool) error {
 	if call.awaitsAcknowledgement() {
 		c.client.Flow.Published()
 	}
-	c.startAddition(call)
+	c.startEarly(call)
 	c.enqueue(call)
 	return nil
 }

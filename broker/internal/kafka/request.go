@@ -47,7 +47,7 @@ type call struct {
 	next        *call // behind it on the connection, until its turn
 
 	produce *produceCall        // what beginProduce left for finishProduce
-	started *host.Future[reply] // of its handler, if that began before its turn; see startCommits and startAddition
+	started *host.Future[reply] // of its handler, if that began before its turn; see startCommits and startEarly
 	refused reply               // an answer that is ready before the request was decoded
 	meter   callMeter
 	done    bool      // refused holds the answer

@@ -259,7 +259,7 @@ func (p *logPart) warnFull(id string) {
 func (p *logPart) TimerFired(string) {
 	if now := p.c.now(); p.timerAt != 0 && p.timerAt <= now.Time { // otherwise an earlier timer replaced this one
 		p.timerAt = 0
-		p.machine.AbortTimedOut(now)
+		p.machine.Tick(now)
 		p.flush()
 	}
 }

@@ -150,7 +150,7 @@ func (c *Coordinator) Describe(id string) (entry *txn.Entry, err error) {
 	}
 	err = p.Do(func() {
 		if e := p.durable.Get(id); e != nil {
-			entry = p.machine.Describe(e)
+			entry = p.machine.Describe(p.shown(e))
 		}
 	})
 	return entry, err
@@ -168,7 +168,7 @@ func (c *Coordinator) List() (list []txn.Entry, err error) {
 	for _, p := range c.router.Open() {
 		err := p.Do(func() {
 			for _, e := range p.durable.Entries() {
-				list = append(list, *p.machine.Unfinished(e))
+				list = append(list, *p.shown(e))
 				list[len(list)-1].Partitions = nil
 			}
 		})

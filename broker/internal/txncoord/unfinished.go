@@ -16,7 +16,7 @@ func (c *Coordinator) Unfinished() (count int, oldest time.Duration) {
 	for _, p := range c.router.Open() {
 		_ = p.Do(func() { // a stopped partition's transactions belong to its successor
 			for _, durable := range p.durable.Entries() {
-				e := p.machine.Unfinished(durable)
+				e := p.shown(durable)
 				if e.Status != txn.Ongoing && !e.Status.Decided() {
 					continue
 				}
@@ -28,6 +28,18 @@ func (c *Coordinator) Unfinished() (count int, oldest time.Duration) {
 		})
 	}
 	return count, oldest
+}
+
+// shown returns a durable entry as operators see it. The log does not always say whether the markers of a decision are
+// written, and a transaction whose markers are outstanding holds back the next one. The mutex is held.
+func (p *logPart) shown(e *txn.Entry) *txn.Entry {
+	switch isDelivering := p.deliveries[e.ID] != nil; {
+	case isDelivering && e.Earlier != nil:
+		return e.Earlier
+	case !isDelivering && e.Status.Decided():
+		return new(e.Completed())
+	}
+	return e
 }
 
 // stuckAfter is longer than a failover, during which markers wait for a leader.

@@ -195,7 +195,7 @@ func everyTool(k tools, first *broker) {
 	k.succeeds("reassign-partitions --verify --reassignment-json-file "+plan, "orders-0 is completed.*Clearing")
 	k.succeeds("reassign-partitions --list", "No partition reassignments found")
 
-	k.succeeds("features describe", `Feature: weir.version SupportedMinVersion: 9 .* FinalizedVersionLevel: 9`)
+	k.succeeds("features describe", `Feature: weir.version SupportedMinVersion: 9 .* FinalizedVersionLevel: 10`)
 	k.fails("features downgrade --feature weir.version=2", "the supported levels are 9 to")
 	k.fails("features upgrade --metadata 4.4", "weir does not have this feature")
 	k.succeeds("cluster cluster-id", "Cluster ID: "+first.names[clusterAlias])

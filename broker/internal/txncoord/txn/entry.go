@@ -68,7 +68,7 @@ func comparePartitions(a, b Partition) int {
 type Entry struct {
 	ID        string
 	Status    Status
-	Pipelined bool       // the transaction is Ongoing, and began before the previous one was complete
+	Pipelined bool       // the transaction is Ongoing, and began right after the previous decision
 	seen      stamp.Seen // by ExpireIdle, since the last change; it is not stored
 	Producer  Producer
 	// Previous is the id and epoch from before the last epoch bump, which a client still sends if it missed that response.
@@ -115,6 +115,16 @@ func (e *Entry) mayBecome(next *Entry) bool {
 		return next.Ordinal == e.Ordinal+1 && next.Producer == e.Producer
 	}
 	return next.Status == Empty || next.Status == CompleteAbort || next.Status == e.Status
+}
+
+// Completed returns the entry that a decided transaction leaves once it has its markers.
+func (e *Entry) Completed() Entry {
+	next := *e
+	next.Status, next.Partitions = CompleteAbort, nil
+	if e.Status.committed() {
+		next.Status = CompleteCommit
+	}
+	return next
 }
 
 // Marker returns the marker of a decided transaction.

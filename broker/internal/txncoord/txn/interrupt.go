@@ -58,7 +58,8 @@ func (m *Machine) outlived(e *Entry, p Producer) bool {
 	case e.interrupted():
 		return p.ID > e.Producer.ID || p.ID == e.Producer.ID && p.Epoch >= e.Previous.Epoch
 	}
-	return p.ID < m.Losses.StaleBelow && p.ID == e.Producer.ID && p.Epoch > e.Producer.Epoch && !e.Status.open()
+	isIdle := !e.Status.open() || m.hasMarkers(e)
+	return p.ID < m.Losses.StaleBelow && p.ID == e.Producer.ID && p.Epoch > e.Producer.Epoch && isIdle
 }
 
 // endOutlived is End for a producer that has outlived its records. It can only abort. With bump it gets a new producer
@@ -106,6 +107,9 @@ func (m *Machine) Fates(list []OpenOn) []Fate {
 	}
 	fates := make([]Fate, len(list))
 	for _, e := range m.store.entries { // a producer id has one entry, so the order does not matter
+		if m.hasMarkers(e) {
+			e = new(e.Completed())
+		}
 		for _, i := range asked[e.Producer.ID] {
 			x := list[i].Partition
 			if e.Status.open() && e.has(x) || m.AwaitsMarkers(e.ID) && e.Earlier.has(x) {

@@ -56,7 +56,7 @@ type Machine struct {
 	store     *Store // includes records that are not durable yet
 	maxBytes  int
 	records   []Record
-	deadlines map[string]host.Time // of the Ongoing transactions that await no markers
+	deadlines map[string]host.Time // when to abort an Ongoing transaction, or to record a completion
 	due       host.Time            // no deadline is earlier; 0 if there is none
 	clock     stamp.Clock
 
@@ -154,6 +154,7 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 	if timeoutMs <= 0 {
 		return NoProducer, ErrTimeoutRange
 	}
+	m.RecordCompletion(r.Now, r.ID)
 	// Unless a case below sets e.Producer, the exhausted epoch makes grant assign a new producer id.
 	e := Entry{ID: r.ID, Producer: Producer{-1, exhausted}, Previous: r.Producer}
 	switch old := m.store.Get(r.ID); {
@@ -222,26 +223,28 @@ func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err err
 	if err := old.check(r.Producer); err != nil {
 		return -1, err
 	}
+	if old.Status.Decided() && !m.mayPipeline(r, len(partitions)) {
+		if !m.hasMarkers(old) {
+			return -1, ErrConcurrent
+		}
+		m.RecordCompletion(r.Now, r.ID)
+		old = m.store.Get(r.ID)
+	}
 	e := *old
 	if e.Status != Ongoing {
 		e.Status, e.Previous, e.Ordinal, e.StartMs = Ongoing, NoProducer, e.Ordinal+1, r.Wall
 		e.Pipelined, e.Partitions = old.Status.Decided(), nil
 	}
 	added := e.lacking(partitions)
-	growth := len(added) * partitionBytes
 	switch {
 	case old.Status == Ongoing && len(added) == 0:
 		return e.Ordinal, nil
 	case len(e.Partitions)+len(added) > MaxPartitions:
 		return -1, ErrTooLarge
-	case old.Status.Decided():
-		// Without room for both transactions it waits, because ErrFull would be fatal to the producer.
-		if !r.MayPipeline || m.interrupting[r.ID] || !m.hasRoomToGrow(recordSize(len(e.ID), len(added))) {
-			return -1, ErrConcurrent
-		}
-		m.markerWaits[e.ID] = markerWait{restartsTimeout: true}
-	case !m.hasRoomToGrow(growth):
+	case !m.hasRoomToGrow(len(added) * partitionBytes):
 		return -1, ErrFull
+	case old.Status.Decided() && !m.hasMarkers(old):
+		m.markerWaits[e.ID] = markerWait{restartsTimeout: true}
 	case old.Status != Ongoing:
 		m.setDeadline(r.Now, e.ID, e.StartMs, e.TimeoutMs)
 	}
@@ -279,6 +282,7 @@ func (m *Machine) Verify(r Request, partitions []Partition) (ordinal int64, enro
 // End is EndTxn. It returns the producer for the next transaction, which with bump (transaction version 2) has a
 // higher epoch.
 func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
+	m.RecordCompletion(r.Now, r.ID)
 	e := m.store.Get(r.ID)
 	if m.outlived(e, r.Producer) {
 		return m.endOutlived(r, e, commit, bump)
@@ -327,24 +331,17 @@ func (m *Machine) decide(now Now, e Entry, decision Status, producer, previous P
 	m.write(now, e)
 }
 
-// Complete ends a decided transaction whose markers are all durable.
+// Complete ends a decided transaction whose markers are all durable. Its record is put off for completionDelayMs.
 func (m *Machine) Complete(now Now, id string) {
-	e := *m.store.Get(id)
-	if m.AwaitsMarkers(id) {
-		m.endMarkerWait(now, e)
-		return
-	}
-	if m.interrupting[id] {
+	switch {
+	case m.AwaitsMarkers(id):
+		m.endMarkerWait(now, *m.store.Get(id))
+	case m.interrupting[id]:
 		delete(m.interrupting, id)
 		m.Interrupt(now, id)
-		return
+	default:
+		m.setDeadline(now, id, now.Wall, completionDelayMs)
 	}
-	if e.Status == PrepareCommit {
-		e.Status = CompleteCommit
-	} else {
-		e.Status = CompleteAbort
-	}
-	m.write(now, e)
 }
 
 // setDeadline converts a transaction's remaining time to a deadline on the monotonic clock. The remaining time is
@@ -358,17 +355,21 @@ func (m *Machine) setDeadline(now Now, id string, startMs int64, timeoutMs int32
 	}
 }
 
-// Due returns when to call AbortTimedOut next, or 0.
+// Due returns when to call Tick next, or 0.
 func (m *Machine) Due() host.Time { return m.due }
 
-// AbortTimedOut aborts the transactions past their timeout. Their producers may continue after Init or an abort.
-func (m *Machine) AbortTimedOut(now Now) {
+// Tick records the completions that are due, and aborts the transactions past their timeout. Their producers may
+// continue after Init or an abort.
+func (m *Machine) Tick(now Now) {
 	m.due = 0
 	for _, id := range slices.Sorted(maps.Keys(m.deadlines)) {
-		if at := m.deadlines[id]; at <= now.Time {
-			e := m.store.Get(id)
+		at, e := m.deadlines[id], m.store.Get(id)
+		switch {
+		case at <= now.Time && e.Status == Ongoing:
 			m.decide(now, *e, PrepareAbort, e.Producer.bumped(), e.Producer)
-		} else if m.due == 0 || at < m.due {
+		case at <= now.Time:
+			m.RecordCompletion(now, id)
+		case m.due == 0 || at < m.due:
 			m.due = at
 		}
 	}

@@ -173,10 +173,10 @@ func TestTimeoutSurvivesFailover(t *testing.T) {
 		20 * time.Second: 40 * time.Second, time.Hour: 0, -time.Hour: time.Minute,
 	} {
 		m := NewMachine(Now{Wall: at(wall).Wall}, machineWith(Ongoing, 5, NoProducer).store, 1<<20)
-		m.AbortTimedOut(at(remaining))
+		m.Tick(at(remaining))
 		require.Equal(t, Ongoing, m.store.Get("id").Status)
 		require.Equal(t, host.Time(remaining+time.Millisecond), m.Due())
-		m.AbortTimedOut(at(remaining + time.Millisecond))
+		m.Tick(at(remaining + time.Millisecond))
 		e := m.store.Get("id")
 		require.Equal(t, PrepareAbort, e.Status)
 		require.Equal(t, []Producer{{1, 6}, {1, 5}}, []Producer{e.Producer, e.Previous})

@@ -17,6 +17,10 @@ type model struct {
 	granted  []Producer
 	enrolled map[int64][]Partition // by ordinal, as acknowledged
 	decided  map[int64]bool        // by ordinal: committed
+
+	pipelines bool
+	markedMs  int64 // when markers were last written
+	owed      bool  // the markers of a decision are outstanding
 }
 
 func (m *model) request(t *rapid.T) Request {
@@ -65,23 +69,25 @@ func (m *model) End(t *rapid.T) {
 }
 
 func (m *model) Complete(*rapid.T) {
-	if m.log.Get("id").Status.Decided() {
+	if m.owed {
+		m.owed, m.markedMs = false, at(m.elapsed).Wall
 		m.machine.Complete(at(m.elapsed), "id")
 	}
 }
 
 func (m *model) Wait(t *rapid.T) {
 	m.elapsed += 40 * time.Second
-	m.machine.AbortTimedOut(at(m.elapsed))
+	m.machine.Tick(at(m.elapsed))
 	m.Check(t)
 	e := m.log.Get("id")
-	require.False(t, e.Status == Ongoing && at(m.elapsed).Wall-e.StartMs > testTimeoutMs)
+	require.False(t, e.Status == Ongoing && !m.owed && at(m.elapsed).Wall-max(e.StartMs, m.markedMs) > testTimeoutMs)
 }
 
 func (m *model) Failover(t *rapid.T) {
 	s, err := Restore(m.log.Snapshot())
 	require.NoError(t, err)
 	m.machine = NewMachine(at(m.elapsed), s, 1<<20)
+	m.owed = s.Get("id").Status.Decided() || s.Get("id").Earlier != nil
 }
 
 func (m *model) Check(t *rapid.T) {
@@ -90,11 +96,16 @@ func (m *model) Check(t *rapid.T) {
 		require.NoError(t, m.log.Apply(r.Data))
 		e := m.log.Get("id")
 		require.GreaterOrEqual(t, e.Ordinal, before.Ordinal)
-		if before.Status.open() {
+		if before.Status.Decided() && e.Status == Ongoing {
+			require.True(t, m.pipelines)
+			require.Equal(t, &before, e.Earlier)
+		} else if before.Status.open() {
 			require.Equal(t, before.Ordinal, e.Ordinal, "a transaction was dropped")
 			require.Equal(t, before.Producer.ID, e.Producer.ID)
 		}
+		require.False(t, m.owed && e.Earlier == nil, "the log has forgotten outstanding markers")
 		if e.Status.Decided() {
+			m.owed = true
 			require.NotContains(t, m.decided, e.Ordinal, "decided twice")
 			require.Subset(t, e.Partitions, m.enrolled[e.Ordinal])
 			m.decided[e.Ordinal] = e.Marker(0).Commit
@@ -102,6 +113,7 @@ func (m *model) Check(t *rapid.T) {
 	}
 	require.Equal(t, m.machine.store.Snapshot(), m.log.Snapshot())
 	require.Len(t, m.log.Snapshot(), m.machine.store.size)
+	require.Equal(t, m.owed && m.log.Get("id").Status == Ongoing, m.machine.AwaitsMarkers("id"))
 }
 
 func TestTransactionsAreDecidedOnceForAllTheirPartitions(t *testing.T) {
@@ -110,6 +122,7 @@ func TestTransactionsAreDecidedOnceForAllTheirPartitions(t *testing.T) {
 		m := &model{
 			machine: machineWith(Empty, epoch, NoProducer), log: machineWith(Empty, epoch, NoProducer).store, nextID: 1,
 			granted: []Producer{{1, epoch}}, enrolled: map[int64][]Partition{}, decided: map[int64]bool{},
+			pipelines: rapid.Bool().Draw(t, "pipelines"),
 		}
 		t.Repeat(rapid.StateMachineActions(m))
 	})

@@ -2,13 +2,16 @@ package txn
 
 import "slices"
 
-// A transaction is pipelined if it begins while the markers of the previous one are outstanding. Its first record then
-// shares a WAL write with those markers, instead of following them (rule 121). No record says that the markers are
-// written, so the entry keeps the previous transaction until this one is decided, and a new coordinator sends them
-// again.
+// A transaction is pipelined if its first record directly follows the previous transaction's decision. That record can
+// share a WAL write with the previous markers (rule 121). No record says that the markers are written, so the entry
+// keeps the previous transaction until this one is decided, and a new coordinator sends them again.
 //
 // The partitions of the previous transaction are thereby reserved (rule 122). A new coordinator adds them all, so the
 // record that adds one of them is implied, and no response waits for it.
+
+// completionDelayMs is how long the record of a completion is put off, so that the next transaction is pipelined even
+// if its producer pauses or lingers.
+const completionDelayMs = 1000
 
 // markerWait is a pipelined transaction's wait for the markers of the previous one.
 type markerWait struct {
@@ -27,6 +30,26 @@ func (m *Machine) AwaitsMarkers(id string) bool {
 // reserves reports whether all the partitions are reserved for e's transaction.
 func (e *Entry) reserves(partitions []Partition) bool {
 	return e.Earlier != nil && !slices.ContainsFunc(partitions, func(x Partition) bool { return !e.Earlier.has(x) })
+}
+
+// mayPipeline reports whether a request may begin a transaction of so many partitions behind a decided one.
+func (m *Machine) mayPipeline(r Request, partitions int) bool {
+	return r.MayPipeline && !m.interrupting[r.ID] && m.hasRoomToGrow(recordSize(len(r.ID), partitions))
+}
+
+// hasMarkers reports whether e's transaction is complete, although no record says so yet.
+func (m *Machine) hasMarkers(e *Entry) bool {
+	_, isDue := m.deadlines[e.ID]
+	return isDue && e.Status.Decided()
+}
+
+// RecordCompletion writes the record that Complete has put off, if there is one.
+func (m *Machine) RecordCompletion(now Now, id string) {
+	e := m.store.Get(id)
+	if e != nil && m.hasMarkers(e) {
+		delete(m.deadlines, id)
+		m.write(now, e.Completed())
+	}
 }
 
 // resume takes over a pipelined transaction. An earlier coordinator may have confirmed any reserved partition, which
@@ -52,19 +75,10 @@ func (m *Machine) endMarkerWait(now Now, e Entry) {
 	}
 }
 
-// Unfinished returns the oldest transaction of a durable entry that is not complete. That is the one to show to an
-// operator, because it holds back the other.
-func (m *Machine) Unfinished(durable *Entry) *Entry {
-	if durable.Earlier != nil && m.AwaitsMarkers(durable.ID) {
-		return durable.Earlier
-	}
-	return durable
-}
-
-// Describe returns a copy of Unfinished. It has the partitions whose records are implied, because their producer may
-// already know that they were added.
+// Describe returns a copy of a durable entry. It has the partitions whose records are implied, because their producer
+// may already know that they were added.
 func (m *Machine) Describe(durable *Entry) *Entry {
-	e := *m.Unfinished(durable)
+	e := *durable
 	e.Partitions = slices.Clone(e.Partitions)
 	live := m.store.Get(e.ID)
 	if e.Earlier == nil || live == nil || live.Ordinal != e.Ordinal {

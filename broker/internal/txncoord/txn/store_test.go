@@ -32,11 +32,26 @@ func sampleSnapshot() []byte {
 	return s.Snapshot()
 }
 
+// pipelinedSnapshot is the sample after another transaction has begun behind the one that is committing.
+func pipelinedSnapshot() []byte {
+	s, _ := Restore(sampleSnapshot())
+	e := *s.Get("PrepareCommit")
+	e.Status, e.Pipelined, e.Ordinal, e.Partitions = Ongoing, true, 4, []Partition{second}
+	s.apply(e)
+	return s.Snapshot()
+}
+
 func TestSnapshotMatchesGoldenFile(t *testing.T) {
-	const path = "testdata/snapshot-v1.hex"
+	requireGolden(t, "testdata/snapshot-v1.hex", sampleSnapshot())
+	s := requireGolden(t, "testdata/snapshot-pipelined.hex", pipelinedSnapshot())
+	require.Equal(t, []Partition{second}, s.Get("PrepareCommit").Partitions)
+	require.Equal(t, []Partition{first, second}, s.Get("PrepareCommit").Earlier.Partitions)
+}
+
+func requireGolden(t *testing.T, path string, snapshot []byte) *Store {
 	if *rewrite {
 		var text []byte
-		for line := range slices.Chunk(sampleSnapshot(), 32) {
+		for line := range slices.Chunk(snapshot, 32) {
 			text = append(hex.AppendEncode(text, line), '\n')
 		}
 		require.NoError(t, os.WriteFile(path, text, 0o644))
@@ -45,16 +60,17 @@ func TestSnapshotMatchesGoldenFile(t *testing.T) {
 	require.NoError(t, err)
 	golden, err := hex.DecodeString(strings.ReplaceAll(string(text), "\n", ""))
 	require.NoError(t, err)
-	require.Equal(t, golden, sampleSnapshot())
+	require.Equal(t, golden, snapshot)
 	s, err := Restore(golden)
 	require.NoError(t, err)
 	require.Equal(t, golden, s.Snapshot())
 	require.Equal(t, []Partition{first, second}, s.Get("Ongoing").Partitions)
 	require.Nil(t, s.Get("Dead"))
+	return s
 }
 
 func TestEveryCorruptionOfASnapshotIsDetected(t *testing.T) {
-	good := sampleSnapshot()
+	good := pipelinedSnapshot()
 	for i := range good {
 		flipped := bytes.Clone(good)
 		flipped[i] ^= 1
@@ -69,6 +85,7 @@ func TestEveryCorruptionOfASnapshotIsDetected(t *testing.T) {
 
 func FuzzRestoreAndApply(f *testing.F) {
 	f.Add(sampleSnapshot(), (&Entry{ID: "Ongoing", Status: Ongoing, Partitions: []Partition{first}}).appendTo(nil))
+	f.Add(pipelinedSnapshot(), (&Entry{ID: "PrepareAbort", Status: Ongoing, Pipelined: true}).appendTo(nil))
 	f.Fuzz(func(t *testing.T, snapshot, record []byte) {
 		s, err := Restore(snapshot)
 		if err != nil {

@@ -230,6 +230,7 @@ func (l *streamLog) endEntries(t *stream.Tail, p *plan, now txn.Now) {
 			m.Interrupt(now, e.ID)
 		} else if e.Status.Decided() {
 			m.Complete(now, e.ID)
+			m.RecordCompletion(now, e.ID)
 		}
 	}
 	for _, r := range m.TakeRecords() {

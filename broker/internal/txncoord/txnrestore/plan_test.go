@@ -2,6 +2,7 @@ package txnrestore
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,6 +19,7 @@ const modelPartitions = 3 // the last is a partition of the offsets topic
 type event struct {
 	participant int
 	record      txn.Entry
+	data        []byte // of record
 	ordinal     int64
 	epoch       int16
 	marker      *partition.Marker
@@ -30,44 +32,78 @@ type model struct {
 	writes  map[int64]int // by ordinal: how many batches
 }
 
-func drawModel(t *rapid.T) *model {
-	m := &model{commits: map[int64]bool{}, writes: map[int64]int{}}
-	machine, err := newCoordinator(), error(nil)
-	r := txn.Request{ID: "id", Producer: txn.NoProducer, FreshID: 7}
-	logged := func() (last txn.Entry) {
-		require.NoError(t, err)
-		for _, record := range machine.TakeRecords() {
-			last, err = txn.DecodeRecord(record.Data)
-			m.events = append(m.events, event{participant: -1, record: last})
-		}
-		r.Wall++
-		return last
+// modelRun drives a coordinator, and adds its writes and those of the participants to a model.
+type modelRun struct {
+	*model
+	t       *rapid.T
+	machine *txn.Machine
+	request txn.Request
+	queued  []txn.Record // implied, and not durable yet
+	markers []event      // of the last decision, until they are written
+}
+
+// log makes the coordinator's records durable, up to the last that is not implied, and returns that one.
+func (m *modelRun) log(err error) (last txn.Entry) {
+	require.NoError(m.t, err)
+	m.request.Wall++
+	m.queued = append(m.queued, m.machine.TakeRecords()...)
+	for slices.ContainsFunc(m.queued, func(r txn.Record) bool { return !r.Implied }) {
+		last, err = txn.DecodeRecord(m.queued[0].Data)
+		require.NoError(m.t, err)
+		m.events = append(m.events, event{participant: -1, record: last, data: m.queued[0].Data})
+		m.queued = m.queued[1:]
 	}
-	r.Producer, err = machine.Init(r, 1000)
-	logged()
+	return last
+}
+
+func (m *modelRun) writeMarkers() {
+	if m.markers != nil {
+		m.events, m.markers = append(m.events, m.markers...), nil
+		m.machine.Complete(m.request.Now, m.request.ID)
+	}
+}
+
+func (m *modelRun) transact(bump bool) {
+	var ordinal int64
+	var touched [modelPartitions]bool
+	var err error
+	for _, n := range rapid.SliceOfN(rapid.IntRange(0, modelPartitions-1), 1, 4).Draw(m.t, "writes") {
+		ordinal, err = m.machine.Add(m.request, []txn.Partition{{Index: int32(n)}})
+		m.log(err)
+		m.writeMarkers()
+		m.events = append(m.events, event{participant: n, ordinal: ordinal, epoch: m.request.Producer.Epoch})
+		touched[n] = true
+		m.writes[ordinal]++
+	}
+	m.commits[ordinal] = rapid.IntRange(0, 2).Draw(m.t, "outcome") > 0
+	m.request.Producer, err = m.machine.End(m.request, m.commits[ordinal], bump)
+	decision := m.log(err)
+	for n := range touched {
+		if touched[n] {
+			m.markers = append(m.markers, event{participant: n, marker: new(decision.Marker(0))})
+		}
+	}
+}
+
+func drawModel(t *rapid.T) *model {
+	m := &modelRun{
+		model: &model{commits: map[int64]bool{}, writes: map[int64]int{}}, t: t, machine: newCoordinator(),
+		request: txn.Request{ID: "id", Producer: txn.NoProducer, FreshID: 7, MayPipeline: true},
+	}
+	var err error
+	m.request.Producer, err = m.machine.Init(m.request, 1000)
+	m.log(err)
 	bump := rapid.Bool().Draw(t, "bump")
 	for range rapid.IntRange(1, 5).Draw(t, "transactions") {
-		var ordinal int64
-		var touched [modelPartitions]bool
-		for _, n := range rapid.SliceOfN(rapid.IntRange(0, modelPartitions-1), 1, 4).Draw(t, "writes") {
-			ordinal, err = machine.Add(r, []txn.Partition{{Index: int32(n)}})
-			logged()
-			m.events = append(m.events, event{participant: n, ordinal: ordinal, epoch: r.Producer.Epoch})
-			touched[n] = true
-			m.writes[ordinal]++
+		m.transact(bump)
+		if rapid.Bool().Draw(t, "pauses") {
+			m.writeMarkers()
+			m.machine.RecordCompletion(m.request.Now, m.request.ID)
+			m.log(nil)
 		}
-		m.commits[ordinal] = rapid.IntRange(0, 2).Draw(t, "outcome") > 0
-		r.Producer, err = machine.End(r, m.commits[ordinal], bump)
-		decision := logged()
-		for n := range touched {
-			if touched[n] {
-				m.events = append(m.events, event{participant: n, marker: new(decision.Marker(0))})
-			}
-		}
-		machine.Complete(r.Now, r.ID)
-		logged()
 	}
-	return m
+	m.writeMarkers()
+	return m.model
 }
 
 func newCoordinator() *txn.Machine {
@@ -92,23 +128,19 @@ func (s *survivors) end(m partition.Marker) {
 }
 
 // addCoordinator adds the records before an event, of which the first trimmed are only in the state.
-func (m *model) addCoordinator(h *history, cut, trimmed int) {
+func (m *model) addCoordinator(t *rapid.T, h *history, cut, trimmed int) {
 	var records []txn.Entry
-	var state txn.Entry
+	state, _ := txn.Restore(nil)
 	for _, e := range m.events[:cut] {
 		if e.participant >= 0 {
 			continue
 		}
 		records = append(records, e.record)
-		kept := state.Partitions
-		state = e.record
-		if state.Status == txn.Ongoing || state.Status.Decided() {
-			state.Partitions = append(kept, state.Partitions...)
-		}
+		require.NoError(t, state.Apply(e.data))
 	}
 	if len(records) > 0 {
 		h.addLog(records[min(trimmed, len(records)):])
-		h.addEntry(&state)
+		h.addEntry(state.Get("id"))
 	}
 }
 
@@ -148,7 +180,7 @@ func TestPlanEndsEveryTransactionAndListsThePartialOnes(t *testing.T) {
 		m, h, consistent := drawModel(t), newHistory(), rapid.Bool().Draw(t, "consistent")
 		moment := rapid.IntRange(0, len(m.events))
 		coordinatorCut, trimmed := moment.Draw(t, "coordinator"), rapid.IntRange(0, 1).Draw(t, "trimmed")*moment.Draw(t, "to")
-		m.addCoordinator(h, coordinatorCut, trimmed)
+		m.addCoordinator(t, h, coordinatorCut, trimmed)
 		h.holed = trimmed > 0 && rapid.Bool().Draw(t, "lost instead of trimmed")
 		var kept []*survivors
 		for n := range modelPartitions {
