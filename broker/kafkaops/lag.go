@@ -28,55 +28,109 @@ func (g *Group) TotalLag() (total int64) {
 	return total
 }
 
-// measureLag sets Offsets from the commits of a group that has its Members.
-func (g *Group) measureLag(ctx context.Context, client *kgo.Client) error {
-	adm := kadm.NewClient(client)
-	commits, err := adm.FetchOffsets(ctx, g.Name)
-	if err != nil {
-		return err
-	}
+// progress is what a group has committed, and what its members read.
+type progress struct {
+	*Described
+	commits    kadm.OffsetResponses
+	partitions kadm.TopicsSet
+	owners     map[partition]string
+}
+
+func progressOf(d *Described, commits kadm.OffsetResponses) progress {
+	p := progress{d, commits, kadm.TopicsSet{}, map[partition]string{}}
 	commits.KeepFunc(func(c kadm.OffsetResponse) bool { return c.At >= 0 })
-	partitions, owners := kadm.TopicsSet{}, map[partition]string{}
-	commits.Each(func(c kadm.OffsetResponse) { partitions.Add(c.Topic, c.Partition) })
-	for _, m := range g.Members {
-		m.Assignment.Each(func(topic string, p int32) {
-			partitions.Add(topic, p)
-			owners[partition{topic, p}] = m.ID
+	commits.Each(func(c kadm.OffsetResponse) { p.partitions.Add(c.Topic, c.Partition) })
+	for _, m := range d.Group.Members {
+		m.Assignment.Each(func(topic string, index int32) {
+			p.partitions.Add(topic, index)
+			p.owners[partition{topic, index}] = m.ID
 		})
 	}
-	if len(partitions) == 0 {
-		return nil // the requests below would list every topic
+	return p
+}
+
+// measureLags sets Offsets or Err of groups that have their Members.
+func measureLags(ctx context.Context, client *kgo.Client, groups []*Described) {
+	var names []string
+	for _, d := range groups {
+		names = append(names, d.Group.Name)
 	}
-	starts, err := adm.ListStartOffsets(ctx, partitions.Topics()...)
-	if isTotalFailure(err) {
-		return err
-	}
-	ends, err := adm.ListEndOffsets(ctx, partitions.Topics()...)
-	if isTotalFailure(err) {
-		return err
-	}
-	ends.Each(func(end kadm.ListedOffset) {
-		if end.Partition >= 0 { // -1 stands for a topic that does not exist
-			partitions.Add(end.Topic, end.Partition)
+	fetched := kadm.NewClient(client).FetchManyOffsets(ctx, names...)
+	var list []progress
+	for _, d := range groups {
+		d.Err = fetched[d.Group.Name].Err
+		if d.Err == nil {
+			list = append(list, progressOf(d, fetched[d.Group.Name].Fetched))
 		}
-	})
-	gaps := fetchGaps(ctx, client, ends)
-	for _, t := range partitions.Sorted() {
-		for _, p := range t.Partitions {
-			id := partition{t.Topic, p}
-			row := Lag{t.Topic, p, lag.NoCommit, -1, -1, owners[id]}
-			if c, ok := commits.Lookup(t.Topic, p); ok {
+	}
+	compareWithLogs(ctx, client, list)
+}
+
+func compareWithLogs(ctx context.Context, client *kgo.Client, list []progress) {
+	all := kadm.TopicsSet{}
+	for _, p := range list {
+		all.Merge(p.partitions)
+	}
+	if len(all) == 0 {
+		return // the requests would list every topic
+	}
+	logs, err := listLogs(ctx, client, all.Topics())
+	for i, p := range list {
+		switch {
+		case err == nil:
+			p.Group.Offsets = logs.lagsOf(p)
+		case len(list) == 1:
+			p.Err = err
+		default: // one topic that the user may not describe must not hide the lag of the other groups
+			compareWithLogs(ctx, client, list[i:i+1])
+		}
+	}
+}
+
+// logBounds has the offsets of some topics.
+type logBounds struct {
+	starts, ends kadm.ListedOffsets
+	gaps         map[partition]gapList
+}
+
+func listLogs(ctx context.Context, client *kgo.Client, topics []string) (logBounds, error) {
+	adm := kadm.NewClient(client)
+	starts, err := adm.ListStartOffsets(ctx, topics...)
+	if isTotalFailure(err) {
+		return logBounds{}, err
+	}
+	ends, err := adm.ListEndOffsets(ctx, topics...)
+	if isTotalFailure(err) {
+		return logBounds{}, err
+	}
+	return logBounds{starts, ends, fetchGaps(ctx, client, ends)}, nil
+}
+
+// lagsOf returns a row for every partition of a group's topics.
+func (l logBounds) lagsOf(p progress) (rows []Lag) {
+	for _, topic := range p.partitions.Topics() {
+		for index := range l.ends[topic] {
+			if index >= 0 { // -1 stands for a topic that does not exist
+				p.partitions.Add(topic, index)
+			}
+		}
+	}
+	for _, t := range p.partitions.Sorted() {
+		for _, index := range t.Partitions {
+			id := partition{t.Topic, index}
+			row := Lag{t.Topic, index, lag.NoCommit, -1, -1, p.owners[id]}
+			if c, ok := p.commits.Lookup(t.Topic, index); ok {
 				row.Committed = c.At
 			}
-			start, hasStart := starts.Lookup(t.Topic, p)
-			if end, ok := ends.Lookup(t.Topic, p); ok && end.Err == nil && hasStart && start.Err == nil {
+			start, hasStart := l.starts.Lookup(t.Topic, index)
+			if end, ok := l.ends.Lookup(t.Topic, index); ok && end.Err == nil && hasStart && start.Err == nil {
 				row.HighWatermark = end.Offset
-				row.Lag = lag.Of(start.Offset, end.Offset, row.Committed, gaps[id].count)
+				row.Lag = lag.Of(start.Offset, end.Offset, row.Committed, l.gaps[id].count)
 			}
-			g.Offsets = append(g.Offsets, row)
+			rows = append(rows, row)
 		}
 	}
-	return nil
+	return rows
 }
 
 // isTotalFailure is false if only some leaders have not responded, whose partitions then have an unknown lag.

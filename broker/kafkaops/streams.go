@@ -57,5 +57,5 @@ func describeStreamsGroup(
 		}
 		described.Members = append(described.Members, member)
 	}
-	return describeConsumerGroup(ctx, client, TypeStreams, described)
+	return describeConsumerGroup(TypeStreams, described), nil
 }

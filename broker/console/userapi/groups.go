@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/broker/kafkaops"
@@ -22,9 +21,6 @@ type groupRow struct {
 	State string `json:"state"`
 	Lag   *int64 `json:"lag"`
 }
-
-// lagsAtOnce bounds the groups that one request describes at a time.
-const lagsAtOnce = 8
 
 // serveGroups measures the lag of only the groups on the page, unless the lag decides which those are.
 func serveGroups(q *request) error {
@@ -48,17 +44,15 @@ func serveGroups(q *request) error {
 
 // measureLags leaves the lag of a group unknown if the user may not describe it, or the request runs out of time.
 func (q *request) measureLags(rows []groupRow) {
-	var tasks errgroup.Group
-	tasks.SetLimit(lagsAtOnce)
-	for i := range rows {
-		tasks.Go(func() error {
-			if g, err := kafkaops.DescribeGroup(q.ctx, q.kafka, rows[i].Group); err == nil {
-				rows[i].Lag = known(g.TotalLag())
-			}
-			return nil
-		})
+	var names []string
+	for _, row := range rows {
+		names = append(names, row.Group)
 	}
-	_ = tasks.Wait() // no task fails
+	for i, d := range kafkaops.DescribeGroups(q.ctx, q.kafka, names...) {
+		if d.Err == nil {
+			rows[i].Lag = known(d.Group.TotalLag())
+		}
+	}
 }
 
 func listGroups(q *request) (rows []groupRow, _ error) {
