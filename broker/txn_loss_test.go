@@ -14,21 +14,37 @@ import (
 
 // TestTransactionsEndAfterAnAcceptedLoss loses the end of a partition on which a transaction is open.
 func TestTransactionsEndAfterAnAcceptedLoss(t *testing.T) {
+	complete := func(c *wire, w *txnWriter, commit bool) {
+		w.end(c, commit)
+		c.Idle(2 * time.Second) // until the coordinator has recorded that the marker is written
+	}
 	for _, x := range []struct {
 		name          string
 		before, after func(*wire, *txnWriter) // the loss
 		want          []string
+		moreMarkers   int
 	}{
-		{name: "the commit marker is lost", before: func(c *wire, w *txnWriter) { w.end(c, true) }, want: []string{"first"}},
-		{name: "the abort marker is lost", before: func(c *wire, w *txnWriter) { w.end(c, false) }},
+		{
+			name:   "the commit marker is lost",
+			before: func(c *wire, w *txnWriter) { complete(c, w, true) }, want: []string{"first"},
+		},
+		{name: "the abort marker is lost", before: func(c *wire, w *txnWriter) { complete(c, w, false) }},
 		{name: "the commit waits", after: func(c *wire, w *txnWriter) { w.end(c, true) }, want: []string{"first"}},
 		{
 			name: "the commit of a later transaction waits",
 			before: func(c *wire, w *txnWriter) {
-				w.end(c, false)
+				complete(c, w, false)
 				w.write(c, "second")
 			},
 			after: func(c *wire, w *txnWriter) { w.end(c, true) },
+		},
+		{
+			name: "the commit of a pipelined transaction follows the lost abort",
+			before: func(c *wire, w *txnWriter) {
+				w.end(c, false)
+				w.write(c, "second")
+			},
+			after: func(c *wire, w *txnWriter) { w.end(c, true) }, moreMarkers: 1,
 		},
 	} {
 		t.Run(x.name, func(t *testing.T) {
@@ -68,7 +84,7 @@ func TestTransactionsEndAfterAnAcceptedLoss(t *testing.T) {
 			r.AwaitLeader(heir, 0)
 			r.do(heir, func(c *wire) {
 				c.Idle(6 * time.Second)
-				assert.Equal(t, 1001, c.committedOffsetAt(-1))
+				assert.Equal(t, 1001+x.moreMarkers, c.committedOffsetAt(-1))
 				assert.Equal(t, x.want, committedValues(c.Fetch(committedFetchOf(0))))
 				w.BaseSequence = 1
 				w.write(c, "next")

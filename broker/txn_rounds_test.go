@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -156,4 +157,27 @@ func TestAReservedPartitionOutlivesItsCoordinator(t *testing.T) {
 		}
 	}
 	t.Fatal("the addition was never acknowledged")
+}
+
+// A new coordinator sends the previous transaction's markers again, and one of its partitions does not respond.
+func TestAPartitionThatIsOfflineKeepsNoTransactionOpenOnOthers(t *testing.T) {
+	r, s := newTxnCluster(t, 1), newTxnSession("tx")
+	coordinator := r.beginTxn(s)
+	healthy := slices.IndexFunc([]int32{0, 1, 2}, func(p int32) bool {
+		return r.Partition(wireTopic, p).Owner == coordinator.ID
+	})
+	r.do(coordinator, func(c *wire) {
+		assert.Zero(t, s.end(c, 5, true))
+		assert.Zero(t, s.produce(c, 12, int32(healthy)))
+	})
+	r.Kill(coordinator)
+	r.Revive(coordinator)
+	r.World.Partition([]string{coordinator.Machine.Name()}, []string{r.Other(coordinator).Machine.Name()})
+	next, _ := r.coordinatorOf(s, "PrepareCommit")
+	r.do(next, func(c *wire) { assert.Zero(t, s.end(c, 5, true)) })
+	r.do(r.Broker(r.Partition(wireTopic, int32(healthy)).Owner), func(c *wire) {
+		req := fetchOf(0)
+		req.IsolationLevel, req.Topics[0].Partitions[0].Partition = 1, int32(healthy)
+		pollUntil(c, "both transactions have ended", func() bool { return c.Fetch(req).LastStableOffset == 4 })
+	})
 }

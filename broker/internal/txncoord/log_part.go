@@ -1,7 +1,6 @@
 package txncoord
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -113,7 +112,10 @@ func (p *logPart) Serve() {
 		p.account.WeighWith(p.machine.Weigh)
 		p.account.Load(p.machine.Memory())
 		for _, e := range p.durable.Entries() {
-			p.sendMarkers(cmp.Or(e.Earlier, e))
+			if e.Status == txn.Ongoing {
+				e = e.Earlier
+			}
+			p.sendMarkers(e)
 		}
 		p.flush()
 	})
@@ -124,17 +126,22 @@ func (p *logPart) sendMarkers(e *txn.Entry) {
 	if e == nil || !e.Status.Decided() {
 		return
 	}
+	d := &delivery{part: p, id: e.ID, marker: e.Marker(p.replica.Epoch), earlier: e.Earlier, began: p.c.h.Now()}
+	p.deliveries[e.ID] = d
 	if len(e.Partitions) == 0 {
-		p.complete(e.ID)
+		p.complete(d)
 		return
 	}
-	p.deliveries[e.ID] = &delivery{part: p, id: e.ID, marker: e.Marker(p.replica.Epoch), began: p.c.h.Now()}
-	p.c.markers.send(p.deliveries[e.ID], e.Partitions)
+	p.c.markers.send(d, e.Partitions)
 }
 
 // complete ends a decided transaction and releases the requests that wait for it; the mutex is held.
-func (p *logPart) complete(id string) {
-	p.machine.Complete(p.c.now(), id)
+func (p *logPart) complete(d *delivery) {
+	id := d.id
+	if p.deliveries[id] != d { // the next transaction's delivery has taken over its markers
+		return
+	}
+	p.machine.Complete(p.c.now(), id, d.marker.Ordinal)
 	delete(p.deliveries, id)
 	if gate := p.completions[id]; gate != nil {
 		delete(p.completions, id)

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/window"
 )
@@ -43,6 +44,7 @@ type delivery struct {
 	part      *logPart
 	id        string
 	marker    partition.Marker
+	earlier   *txn.Entry // the previous transaction, if its markers may be outstanding; read only
 	began     host.Time
 	remaining atomic.Int32                  // partitions without the marker
 	failed    atomic.Pointer[txn.Partition] // the last one that did not take it
@@ -52,10 +54,11 @@ type delivery struct {
 // markerJob is a delivery's marker for one partition.
 type markerJob struct {
 	*delivery
-	target   txn.Partition
-	inDoubt  bool // the partition lost offsets and refused the commit marker, so it is sent an abort
-	failures int
-	retryAt  host.Time
+	target    txn.Partition
+	isEarlier bool // it first delivers the previous transaction's marker, which this one's must not overtake (rule 121)
+	inDoubt   bool // the partition lost offsets and refused the commit marker, so it is sent an abort
+	failures  int
+	retryAt   host.Time
 }
 
 // brokerQueue holds the markers for one broker.
@@ -96,7 +99,8 @@ func (s *markerSender) send(d *delivery, targets []txn.Partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, target := range targets {
-		s.incoming = append(s.incoming, markerJob{delivery: d, target: target})
+		isEarlier := d.earlier != nil && d.earlier.Has(target)
+		s.incoming = append(s.incoming, markerJob{delivery: d, target: target, isEarlier: isEarlier})
 	}
 	s.wake.Broadcast()
 }
@@ -206,6 +210,9 @@ func (s *markerSender) call(sc *host.Scope, broker int32, batch []markerJob) (er
 	request := make([]byte, 0, len(batch)*markerBytes)
 	for _, j := range batch {
 		w := markerWrite{j.target, j.marker}
+		if j.isEarlier {
+			w.marker = j.earlier.Marker(j.marker.CoordinatorEpoch)
+		}
 		w.marker.Commit = w.marker.Commit && !j.inDoubt
 		request = w.appendTo(request)
 	}
@@ -260,13 +267,21 @@ func (s *markerSender) settle(j markerJob, err error) {
 		s.postpone(j)
 		return
 	}
+	if j.isEarlier {
+		probe.Hit(probe.BrokerMarkersChained)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.incoming = append(s.incoming, markerJob{delivery: j.delivery, target: j.target})
+		s.wake.Broadcast()
+		return
+	}
 	// A marker that was counted twice would complete the transaction while another partition still has it open.
 	remaining := j.remaining.Add(-1)
 	if !invariant.Holds(remaining >= 0, invariant.TxnTransition) {
 		invariant.Fail(invariant.TxnTransition, "transactional id %q: more markers were written than it has partitions", j.id)
 	}
 	if remaining == 0 {
-		j.part.update(func() { j.part.complete(j.id) })
+		j.part.update(func() { j.part.complete(j.delivery) })
 	}
 }
 

@@ -34,7 +34,7 @@ func (c *Coordinator) Unfinished() (count int, oldest time.Duration) {
 // written, and a transaction whose markers are outstanding holds back the next one. The mutex is held.
 func (p *logPart) shown(e *txn.Entry) *txn.Entry {
 	switch isDelivering := p.deliveries[e.ID] != nil; {
-	case isDelivering && e.Earlier != nil:
+	case isDelivering && e.Status == txn.Ongoing:
 		return e.Earlier
 	case !isDelivering && e.Status.Decided():
 		return new(e.Completed())

@@ -12,7 +12,7 @@ const (
 // The rules.
 const (
 	txnMarkersFirst = iota
-	txnOneDecision
+	txnMarkersInTurn
 	txnMarkersResent
 	txnReservedOnly
 	txnReservedAdded
@@ -54,6 +54,12 @@ type txnEntry struct {
 	reserved txnSet
 }
 
+func (e *txnEntry) addReserved() {
+	for x, isReserved := range e.reserved {
+		e.partitions[x] = e.partitions[x] || isReserved
+	}
+}
+
 // txnPartition is a participant.
 type txnPartition struct {
 	records [txnCount + 1]txnStatus // by transaction
@@ -80,7 +86,7 @@ func transaction() *Model[txnState] {
 			"any time, as after a timeout. Left out: a stale coordinator, delayed requests of the producer, and losses.",
 		Rules: []Rule{
 			{Number: "121", Name: "markers-first", Says: "an enrollment waits for the previous transaction's markers"},
-			{Number: "121", Name: "one-decision", Says: "a decision waits for the previous transaction's markers"},
+			{Number: "121", Name: "markers-in-turn", Says: "a partition gets an outstanding marker before the next one"},
 			{Number: "121", Name: "markers-resent", Says: "a new coordinator sends the previous transaction's markers again"},
 			{Number: "122", Name: "reserved-only", Says: "only the addition of a reserved partition is not waited for"},
 			{Number: "122", Name: "reserved-added", Says: "a new coordinator adds every reserved partition"},
@@ -102,8 +108,8 @@ func transaction() *Model[txnState] {
 		Cases: []Case{
 			{Off: []string{"markers-first"}, Broken: "TransactionAtomic", Steps: 8,
 				Why: "the previous transaction's marker ends the records of the next one"},
-			{Off: []string{"one-decision"}, Broken: "TransactionEnds", Steps: 7,
-				Why: "the decision replaces the only record of the previous transaction, whose markers are then owed by nobody"},
+			{Off: []string{"markers-in-turn"}, Broken: "TransactionAtomic", Steps: 10,
+				Why: "the next marker overtakes the previous one, and ends its records"},
 			{Off: []string{"markers-resent"}, Broken: "TransactionEnds", Steps: 8,
 				Why: "the previous transaction stays open on a partition that the failed coordinator did not reach"},
 			{Off: []string{"reserved-only"}, Broken: "TransactionEnds", Steps: 3,
@@ -133,7 +139,7 @@ func (s *txnState) owesMarker(ordinal int8, x int) bool {
 	if s.live.ordinal == ordinal {
 		return s.live.status != txnNone && s.live.partitions[x]
 	}
-	return s.awaitsMarkers && s.live.reserved[x]
+	return (s.awaitsMarkers || s.live.status.decided()) && s.live.reserved[x]
 }
 
 // write changes the live entry, and queues its record.
@@ -164,9 +170,9 @@ func (s *txnState) hasMarkers(ordinal int8, partitions txnSet) bool {
 func txnNext(s txnState, off Rules, emit func(Step, txnState)) {
 	for x := range int8(txnPartitions) {
 		txnProducerSteps(s, x, off, emit)
-		txnMarkerSteps(s, x, emit)
+		txnMarkerSteps(s, x, off, emit)
 	}
-	txnEndSteps(s, off, emit)
+	txnEndSteps(s, emit)
 	if s.queued > 0 {
 		emit(Step{Act: txnPersist}, txnPersisted(s))
 	}
@@ -202,9 +208,10 @@ func txnProducerSteps(s txnState, x int8, off Rules, emit func(Step, txnState)) 
 }
 
 // txnMarkerSteps delivers a marker, which ends whatever is open on partition x.
-func txnMarkerSteps(s txnState, x int8, emit func(Step, txnState)) {
+func txnMarkerSteps(s txnState, x int8, off Rules, emit func(Step, txnState)) {
 	for ordinal := s.partitions[x].marker + 1; ordinal <= txnCount; ordinal++ {
-		if !s.partitions[x].sent[ordinal] {
+		isNext := !s.partitions[x].sent[ordinal-1] || s.partitions[x].marker == ordinal-1
+		if !s.partitions[x].sent[ordinal] || !isNext && !off.Has(txnMarkersInTurn) {
 			continue
 		}
 		to := s
@@ -220,7 +227,7 @@ func txnMarkerSteps(s txnState, x int8, emit func(Step, txnState)) {
 }
 
 // txnEndSteps decides the open transaction, and completes a decided one.
-func txnEndSteps(s txnState, off Rules, emit func(Step, txnState)) {
+func txnEndSteps(s txnState, emit func(Step, txnState)) {
 	e := s.live
 	if s.awaitsMarkers && s.hasMarkers(e.ordinal-1, e.reserved) {
 		to := s
@@ -235,13 +242,19 @@ func txnEndSteps(s txnState, off Rules, emit func(Step, txnState)) {
 		to.write(txnEntry{ordinal: e.ordinal}, true)
 		emit(Step{Act: txnComplete, B: e.ordinal}, to)
 	}
-	if e.status != txnOpen || s.awaitsMarkers && !off.Has(txnOneDecision) {
+	if e.status != txnOpen {
 		return
+	}
+	if s.awaitsMarkers {
+		e.addReserved()
+	} else {
+		e.earlier, e.reserved = txnNone, txnSet{}
 	}
 	for _, outcome := range []txnStatus{txnCommitted, txnAborted} {
 		to := s
 		to.awaitsMarkers = false
-		to.write(txnEntry{ordinal: e.ordinal, status: outcome, partitions: e.partitions}, true)
+		e.status = outcome
+		to.write(e, true)
 		emit(Step{Act: txnDecide, A: int8(outcome - txnCommitted), B: e.ordinal}, to)
 	}
 }
@@ -266,9 +279,9 @@ func txnTakenOver(s txnState, off Rules) txnState {
 	e := s.durable
 	s.live, s.queue, s.queued, s.needed = e, [txnQueued]txnEntry{}, 0, 0
 	s.failovers++
-	s.awaitsMarkers = e.earlier.decided() && !off.Has(txnMarkersResent)
-	for x, isReserved := range e.reserved {
-		e.partitions[x] = e.partitions[x] || isReserved && !off.Has(txnReservedAdded)
+	s.awaitsMarkers = e.status == txnOpen && e.earlier.decided() && !off.Has(txnMarkersResent)
+	if !off.Has(txnReservedAdded) {
+		e.addReserved()
 	}
 	if e != s.live {
 		s.write(e, false)

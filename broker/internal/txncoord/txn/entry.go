@@ -68,7 +68,7 @@ func comparePartitions(a, b Partition) int {
 type Entry struct {
 	ID        string
 	Status    Status
-	Pipelined bool       // the transaction is Ongoing, and began right after the previous decision
+	Pipelined bool       // the entry keeps the previous transaction, whose markers may be outstanding
 	seen      stamp.Seen // by ExpireIdle, since the last change; it is not stored
 	Producer  Producer
 	// Previous is the id and epoch from before the last epoch bump, which a client still sends if it missed that response.
@@ -83,14 +83,15 @@ type Entry struct {
 	Earlier *Entry
 }
 
-func (e *Entry) has(x Partition) bool {
+// Has reports whether the transaction has a partition.
+func (e *Entry) Has(x Partition) bool {
 	_, found := slices.BinarySearchFunc(e.Partitions, x, comparePartitions)
 	return found
 }
 
 // lacking returns the partitions that e does not have, in order and once each.
 func (e *Entry) lacking(partitions []Partition) []Partition {
-	list := slices.DeleteFunc(slices.Clone(partitions), e.has)
+	list := slices.DeleteFunc(slices.Clone(partitions), e.Has)
 	slices.SortFunc(list, comparePartitions)
 	return slices.Compact(list)
 }
@@ -108,7 +109,7 @@ func (e *Entry) mayBecome(next *Entry) bool {
 		return true
 	case e.Status == Ongoing:
 		return next.Status.open() && next.Ordinal == e.Ordinal && next.Producer.ID == e.Producer.ID
-	case e.Status.Decided() && !next.Pipelined:
+	case e.Status.Decided() && (!next.Pipelined || next.Status != Ongoing):
 		complete := next.Status == CompleteCommit || next.Status == CompleteAbort
 		return complete && next.Status.committed() == e.Status.committed() && next.Producer == e.Producer
 	case next.Status == Ongoing:
@@ -120,7 +121,7 @@ func (e *Entry) mayBecome(next *Entry) bool {
 // Completed returns the entry that a decided transaction leaves once it has its markers.
 func (e *Entry) Completed() Entry {
 	next := *e
-	next.Status, next.Partitions = CompleteAbort, nil
+	next.Status, next.Partitions, next.Pipelined, next.Earlier = CompleteAbort, nil, false, nil
 	if e.Status.committed() {
 		next.Status = CompleteCommit
 	}

@@ -40,7 +40,7 @@ func (m *Machine) InterruptAll(now Now) {
 			continue
 		}
 		m.interrupting[e.ID] = true
-		if e.Status == Ongoing && !m.AwaitsMarkers(e.ID) {
+		if e.Status == Ongoing {
 			m.decide(now, *e, PrepareAbort, e.Producer, NoProducer)
 		}
 	}
@@ -112,7 +112,7 @@ func (m *Machine) Fates(list []OpenOn) []Fate {
 		}
 		for _, i := range asked[e.Producer.ID] {
 			x := list[i].Partition
-			if e.Status.open() && e.has(x) || m.AwaitsMarkers(e.ID) && e.Earlier.has(x) {
+			if e.Status.open() && e.Has(x) || m.AwaitsMarkers(e.ID) && e.Earlier.Has(x) {
 				fates[i] = Pending
 			} else if e.Status == CompleteCommit && e.Ordinal == list[i].Ordinal {
 				fates[i] = Committed

@@ -13,7 +13,7 @@ func TestALossInterruptsEveryIDAfterItsMarkers(t *testing.T) {
 		m.InterruptAll(at(0))
 		if status.open() {
 			require.Equal(t, status == PrepareCommit, m.store.Get("id").Marker(0).Commit)
-			m.Complete(at(0), "id")
+			m.Complete(at(0), "id", 4)
 		}
 		zombie, survivor := Producer{old.ID, 4}, Producer{old.ID, 9}
 		_, err := m.Init(request(zombie), 1000)

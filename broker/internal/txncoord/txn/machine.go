@@ -63,22 +63,24 @@ type Machine struct {
 	freeForNew, freeForGrowth int // see LimitMemory
 
 	Losses       Losses
-	interrupting map[string]bool       // ids that Complete interrupts
-	markerWaits  map[string]markerWait // by id
+	interrupting map[string]bool // ids that Complete interrupts
+	markerWaits  map[string]bool // see AwaitsMarkers
 }
 
 // NewMachine takes over store, whose snapshot it keeps within maxBytes.
 func NewMachine(now Now, store *Store, maxBytes int) *Machine {
 	m := &Machine{
 		store: store, maxBytes: maxBytes, deadlines: map[string]host.Time{}, interrupting: map[string]bool{},
-		markerWaits: map[string]markerWait{},
+		markerWaits: map[string]bool{},
 	}
 	m.LimitMemory(math.MaxInt, math.MaxInt)
 	for _, e := range store.Entries() {
+		if e.Status != Ongoing {
+			continue
+		}
+		m.setDeadline(now, e.ID, e.StartMs, e.TimeoutMs)
 		if e.Earlier != nil {
 			m.resume(now, e)
-		} else if e.Status == Ongoing {
-			m.setDeadline(now, e.ID, e.StartMs, e.TimeoutMs)
 		}
 	}
 	return m
@@ -119,7 +121,7 @@ func (m *Machine) TakeRecords() (records []Record) {
 // write queues and applies a record that changes an id to e and adds partitions.
 func (m *Machine) write(now Now, e Entry, added ...Partition) {
 	old := m.store.Get(e.ID)
-	e.Pipelined = e.Pipelined && e.Status == Ongoing
+	e.Pipelined = e.Pipelined && e.Status.open()
 	isLegal := old.mayBecome(&e) && (e.Pipelined || !m.AwaitsMarkers(e.ID))
 	if !invariant.Holds(isLegal, invariant.TxnTransition) {
 		invariant.Fail(invariant.TxnTransition, "%+v becomes %+v", old, e)
@@ -127,7 +129,8 @@ func (m *Machine) write(now Now, e Entry, added ...Partition) {
 	e.UpdateMs, e.Partitions = now.Wall, added
 	e.seen = 0
 	data := e.appendTo(make([]byte, 0, recordSize(len(e.ID), len(added))))
-	m.records = append(m.records, Record{ID: e.ID, Data: data, Implied: e.Pipelined && old.reserves(added)})
+	implied := e.Status == Ongoing && old.reserves(added)
+	m.records = append(m.records, Record{ID: e.ID, Data: data, Implied: implied})
 	m.store.apply(e)
 }
 
@@ -166,7 +169,7 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 		e.Ordinal = old.Ordinal
 	case r.Producer != NoProducer && r.Producer != old.Previous && old.check(r.Producer) != nil:
 		return NoProducer, ErrFenced
-	case old.Status.Decided(), m.AwaitsMarkers(r.ID):
+	case old.Status.Decided():
 		return NoProducer, ErrConcurrent
 	case old.Status == Ongoing:
 		m.decide(r.Now, *old, PrepareAbort, old.Producer.bumped(), r.Producer)
@@ -223,7 +226,7 @@ func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err err
 	if err := old.check(r.Producer); err != nil {
 		return -1, err
 	}
-	if old.Status.Decided() && !m.mayPipeline(r, len(partitions)) {
+	if old.Status.Decided() && !m.mayPipeline(r, old, len(partitions)) {
 		if !m.hasMarkers(old) {
 			return -1, ErrConcurrent
 		}
@@ -244,7 +247,7 @@ func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err err
 	case !m.hasRoomToGrow(len(added) * partitionBytes):
 		return -1, ErrFull
 	case old.Status.Decided() && !m.hasMarkers(old):
-		m.markerWaits[e.ID] = markerWait{restartsTimeout: true}
+		m.markerWaits[e.ID] = true
 	case old.Status != Ongoing:
 		m.setDeadline(r.Now, e.ID, e.StartMs, e.TimeoutMs)
 	}
@@ -274,7 +277,7 @@ func (m *Machine) Verify(r Request, partitions []Partition) (ordinal int64, enro
 		return -1, nil, err
 	}
 	for _, x := range partitions {
-		enrolled = append(enrolled, e.Status == Ongoing && e.has(x))
+		enrolled = append(enrolled, e.Status == Ongoing && e.Has(x))
 	}
 	return e.Ordinal, enrolled, nil
 }
@@ -297,8 +300,6 @@ func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
 		decision = PrepareCommit
 	}
 	switch {
-	case m.AwaitsMarkers(r.ID): // this transaction's marker could overtake the previous one's, and end its records
-		return NoProducer, ErrConcurrent
 	case e.Status == Ongoing && bump:
 		m.decide(r.Now, *e, decision, e.Producer.bumped(), e.Producer)
 	case e.Status == Ongoing:
@@ -326,16 +327,24 @@ func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
 }
 
 func (m *Machine) decide(now Now, e Entry, decision Status, producer, previous Producer) {
+	// The decision does not wait for the previous markers. Otherwise one partition that is offline would keep this
+	// transaction open on all the others.
+	e.Pipelined = m.AwaitsMarkers(e.ID)
+	if e.Pipelined {
+		m.addReserved(now, e)
+	}
 	e.Status, e.Producer, e.Previous = decision, producer, previous
-	delete(m.deadlines, e.ID)
 	m.write(now, e)
+	delete(m.deadlines, e.ID)
+	delete(m.markerWaits, e.ID)
 }
 
-// Complete ends a decided transaction whose markers are all durable. Its record is put off for completionDelayMs.
-func (m *Machine) Complete(now Now, id string) {
-	switch {
-	case m.AwaitsMarkers(id):
-		m.endMarkerWait(now, *m.store.Get(id))
+// Complete ends the decided transaction of an ordinal, whose markers are all durable. Its record is put off for
+// completionDelayMs.
+func (m *Machine) Complete(now Now, id string, ordinal int64) {
+	switch e := m.store.Get(id); {
+	case ordinal != e.Ordinal:
+		m.endMarkerWait(now, e)
 	case m.interrupting[id]:
 		delete(m.interrupting, id)
 		m.Interrupt(now, id)

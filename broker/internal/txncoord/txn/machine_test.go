@@ -127,7 +127,7 @@ func TestEndAtTheLastEpochRotatesTheProducerIDAfterTheMarkers(t *testing.T) {
 	_, err := m.End(r, true, true)
 	require.ErrorIs(t, err, ErrConcurrent)
 	require.Equal(t, Producer{1, exhausted}, m.store.Get("id").Producer)
-	m.Complete(at(0), "id")
+	m.Complete(at(0), "id", 4)
 	_, err = m.End(r, true, true)
 	require.ErrorIs(t, err, ErrNeedProducerID)
 	for _, r.FreshID = range []int64{50, 51} { // the second is a retry
@@ -214,7 +214,7 @@ func TestOnlyTheProducerThatAbortedContinues(t *testing.T) {
 		m := machineWith(Ongoing, 5, NoProducer)
 		_, err := m.Init(request(presents), testTimeoutMs)
 		require.ErrorIs(t, err, ErrConcurrent)
-		m.Complete(at(0), "id")
+		m.Complete(at(0), "id", 4)
 		_, err = m.Init(request(Producer{1, 5}), testTimeoutMs)
 		require.ErrorIs(t, err, want)
 	}

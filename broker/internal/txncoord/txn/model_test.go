@@ -1,6 +1,8 @@
 package txn
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -71,7 +73,7 @@ func (m *model) End(t *rapid.T) {
 func (m *model) Complete(*rapid.T) {
 	if m.owed {
 		m.owed, m.markedMs = false, at(m.elapsed).Wall
-		m.machine.Complete(at(m.elapsed), "id")
+		m.machine.Complete(at(m.elapsed), "id", slices.Max(slices.Collect(maps.Keys(m.decided))))
 	}
 }
 

@@ -4,7 +4,8 @@ import "slices"
 
 // A transaction is pipelined if its first record directly follows the previous transaction's decision. That record can
 // share a WAL write with the previous markers (rule 121). No record says that the markers are written, so the entry
-// keeps the previous transaction until this one is decided, and a new coordinator sends them again.
+// keeps the previous transaction, and a new coordinator sends them again. The entry drops it with the first record of
+// a decision or completion that follows those markers.
 //
 // The partitions of the previous transaction are thereby reserved (rule 122). A new coordinator adds them all, so the
 // record that adds one of them is implied, and no response waits for it.
@@ -13,28 +14,19 @@ import "slices"
 // if its producer pauses or lingers.
 const completionDelayMs = 1000
 
-// markerWait is a pipelined transaction's wait for the markers of the previous one.
-type markerWait struct {
-	// restartsTimeout says that the producer has not been told of the transaction yet. Without it, a partition that
-	// takes long to fail over would use up the timeout before the producer could write.
-	restartsTimeout bool
-}
-
-// AwaitsMarkers reports whether the id's transaction is pipelined, and the previous one is not complete. The caller
+// AwaitsMarkers reports whether the id's transaction is ongoing, and the previous one is not complete. The caller
 // must not confirm an enrollment then, because a marker of the previous transaction would end this one's records.
-func (m *Machine) AwaitsMarkers(id string) bool {
-	_, awaits := m.markerWaits[id]
-	return awaits
-}
+func (m *Machine) AwaitsMarkers(id string) bool { return m.markerWaits[id] }
 
 // reserves reports whether all the partitions are reserved for e's transaction.
 func (e *Entry) reserves(partitions []Partition) bool {
-	return e.Earlier != nil && !slices.ContainsFunc(partitions, func(x Partition) bool { return !e.Earlier.has(x) })
+	return e.Earlier != nil && !slices.ContainsFunc(partitions, func(x Partition) bool { return !e.Earlier.Has(x) })
 }
 
 // mayPipeline reports whether a request may begin a transaction of so many partitions behind a decided one.
-func (m *Machine) mayPipeline(r Request, partitions int) bool {
-	return r.MayPipeline && !m.interrupting[r.ID] && m.hasRoomToGrow(recordSize(len(r.ID), partitions))
+func (m *Machine) mayPipeline(r Request, decided *Entry, partitions int) bool {
+	return r.MayPipeline && !decided.Pipelined && !m.interrupting[r.ID] &&
+		m.hasRoomToGrow(recordSize(len(r.ID), partitions))
 }
 
 // hasMarkers reports whether e's transaction is complete, although no record says so yet.
@@ -52,26 +44,28 @@ func (m *Machine) RecordCompletion(now Now, id string) {
 	}
 }
 
-// resume takes over a pipelined transaction. An earlier coordinator may have confirmed any reserved partition, which
-// would keep its records open for ever if it got no marker.
+// resume takes over an ongoing transaction that is pipelined.
 func (m *Machine) resume(now Now, e *Entry) {
-	m.markerWaits[e.ID] = markerWait{}
+	m.markerWaits[e.ID] = true
+	m.addReserved(now, *e)
+}
+
+// addReserved adds all reserved partitions. An earlier coordinator may have confirmed any of them, which would keep its
+// records open for ever if it got no marker.
+func (m *Machine) addReserved(now Now, e Entry) {
 	reserved := e.lacking(e.Earlier.Partitions)
 	if len(reserved) > 0 {
-		m.writeAdded(now, *e, reserved)
+		m.writeAdded(now, e, reserved)
 	}
 }
 
-// endMarkerWait lets a pipelined transaction proceed.
-func (m *Machine) endMarkerWait(now Now, e Entry) {
-	if m.markerWaits[e.ID].restartsTimeout {
-		m.setDeadline(now, e.ID, now.Wall, e.TimeoutMs)
-	} else {
-		m.setDeadline(now, e.ID, e.StartMs, e.TimeoutMs)
-	}
+// endMarkerWait lets a pipelined transaction proceed. One that this coordinator began has no deadline yet, or else a
+// partition that takes long to fail over would use up the timeout before the producer could write.
+func (m *Machine) endMarkerWait(now Now, e *Entry) {
 	delete(m.markerWaits, e.ID)
-	if m.interrupting[e.ID] {
-		m.decide(now, e, PrepareAbort, e.Producer, NoProducer)
+	_, hasDeadline := m.deadlines[e.ID]
+	if e.Status == Ongoing && !hasDeadline {
+		m.setDeadline(now, e.ID, now.Wall, e.TimeoutMs)
 	}
 }
 
@@ -85,7 +79,7 @@ func (m *Machine) Describe(durable *Entry) *Entry {
 		return &e
 	}
 	for _, x := range durable.lacking(live.Partitions) {
-		if e.Earlier.has(x) {
+		if e.Earlier.Has(x) {
 			e.Partitions = append(e.Partitions, x)
 		}
 	}

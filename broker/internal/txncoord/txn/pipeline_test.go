@@ -52,7 +52,7 @@ func TestWhenATransactionIsPipelined(t *testing.T) {
 				m.maxBytes = m.store.size
 			}
 			if c.hasMarkers {
-				m.Complete(at(0), "id")
+				m.Complete(at(0), "id", 4)
 			}
 			m.Tick(r.Now)
 			_, err := m.Add(r, []Partition{second})
@@ -89,7 +89,7 @@ func TestAReservedPartitionGetsAMarkerOnlyAfterATakeover(t *testing.T) {
 		if isTakenOver {
 			m, want = takeOver(t, at(0), m), []Partition{first, second}
 		}
-		m.Complete(at(0), "id")
+		m.Complete(at(0), "id", 4)
 		_, err := m.End(pipelining(0), true, false)
 		require.NoError(t, err)
 		require.Equal(t, want, m.store.Get("id").Partitions)
@@ -97,51 +97,53 @@ func TestAReservedPartitionGetsAMarkerOnlyAfterATakeover(t *testing.T) {
 	}
 }
 
-func TestNothingEndsATransactionBeforeThePreviousMarkers(t *testing.T) {
-	for _, m := range []*Machine{pipelinedMachine(t), takeOver(t, at(0), pipelinedMachine(t))} {
-		_, err := m.End(pipelining(0), false, false)
-		require.ErrorIs(t, err, ErrConcurrent)
-		_, err = m.Init(request(NoProducer), testTimeoutMs)
-		require.ErrorIs(t, err, ErrConcurrent)
-		m.Tick(at(time.Hour))
-		m.InterruptAll(at(time.Hour))
-		require.Equal(t, Ongoing, m.store.Get("id").Status)
-		require.Equal(t, []Fate{Pending, Unknown}, m.Fates([]OpenOn{{first, 1, 4}, {third, 1, 4}}))
+func TestADecisionKeepsThePreviousOneWhileItsMarkersAreOutstanding(t *testing.T) {
+	for name, decide := range map[string]func(*Machine){
+		"end":  func(m *Machine) { _, _ = m.End(pipelining(0), false, false) },
+		"init": func(m *Machine) { _, _ = m.Init(request(NoProducer), testTimeoutMs) },
+		"loss": func(m *Machine) { m.InterruptAll(at(0)) },
+		"timeout": func(m *Machine) {
+			*m = *takeOver(t, at(0), m)
+			m.Tick(at(time.Hour))
+		},
+		"outdate": func(m *Machine) {
+			m.store.Outdate()
+			*m = *takeOver(t, at(0), m)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := pipelinedMachine(t)
+			require.Equal(t, []Fate{Pending, Unknown}, m.Fates([]OpenOn{{first, 1, 4}, {third, 1, 4}}))
+			decide(m)
+			m.Complete(at(0), "id", 4)
+			m.Tick(at(2 * time.Hour))
+			e := takeOver(t, at(0), m).store.Get("id")
+			require.Equal(t, PrepareAbort, e.Status)
+			require.Equal(t, []Partition{first, second}, e.Partitions)
+			require.True(t, e.Earlier.Marker(0).Commit)
+			_, err := m.Add(pipelining(0), []Partition{third})
+			require.Error(t, err, "an entry keeps at most one earlier transaction")
 
-		m.Complete(at(time.Hour), "id")
-		require.Equal(t, PrepareAbort, m.store.Get("id").Status)
-		m.Complete(at(time.Hour), "id")
-		require.True(t, m.store.Get("id").interrupted())
+			m.Complete(at(0), "id", 5)
+			m.RecordCompletion(at(0), "id")
+			require.Nil(t, m.store.Get("id").Earlier)
+		})
 	}
 }
 
 func TestSlowMarkersDoNotUseUpTheNextTimeout(t *testing.T) {
 	m := pipelinedMachine(t)
-	m.Complete(at(time.Hour), "id")
+	m.Complete(at(time.Hour), "id", 4)
 	require.Equal(t, at(time.Hour+time.Minute+time.Millisecond).Time, m.Due())
 
 	m = takeOver(t, at(20*time.Second), m)
-	m.Complete(at(30*time.Second), "id")
+	m.Complete(at(30*time.Second), "id", 4)
 	require.Equal(t, at(time.Minute+time.Millisecond).Time, m.Due(), "a takeover does not restart it")
-}
-
-func TestAnOutdatedStoreFinishesBothTransactions(t *testing.T) {
-	m := pipelinedMachine(t)
-	m.store.Outdate()
-	m = takeOver(t, at(0), m)
-	marker := m.store.Get("id").Earlier.Marker(0)
-	require.True(t, marker.Commit)
-	require.EqualValues(t, exhausted, marker.ProducerEpoch)
-	m.Complete(at(0), "id")
-	m.Tick(at(time.Second))
-	e := m.store.Get("id")
-	require.Equal(t, PrepareAbort, e.Status)
-	require.Equal(t, []Partition{first, second}, e.Partitions)
 }
 
 func TestACompletionThatIsPutOffCountsAtOnce(t *testing.T) {
 	m := machineWith(PrepareCommit, 5, NoProducer)
-	m.Complete(at(0), "id")
+	m.Complete(at(0), "id", 4)
 	require.Empty(t, m.TakeRecords())
 	require.Equal(t, []Fate{Committed}, m.Fates([]OpenOn{{first, 1, 4}}))
 	m.Losses.StaleBelow = 2

@@ -76,7 +76,7 @@ func DecodeRecord(record []byte) (Entry, error) {
 }
 
 func isKnown(version byte, status Status) bool {
-	return version == formatVersion && status <= Dead || version == pipelinedVersion && status == Ongoing
+	return version == formatVersion && status <= Dead || version == pipelinedVersion && status.open()
 }
 
 // decodeRecord reads one record off p.

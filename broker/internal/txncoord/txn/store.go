@@ -28,7 +28,8 @@ func Restore(p []byte) (*Store, error) {
 	if len(p) < snapshotHeader || string(p[:len(snapshotMagic)]) != snapshotMagic {
 		return nil, fmt.Errorf("%w: unknown snapshot header", ErrCorrupt)
 	}
-	for rest := p[snapshotHeader:]; len(rest) > 0; {
+	records := 0
+	for rest := p[snapshotHeader:]; len(rest) > 0; records++ {
 		e, next, err := decodeRecord(rest)
 		if err != nil {
 			return nil, err
@@ -36,8 +37,8 @@ func Restore(p []byte) (*Store, error) {
 		s.apply(e)
 		rest = next
 	}
-	if count := binary.BigEndian.Uint32(p[len(snapshotMagic):]); int(count) != len(s.entries) || s.size != len(p) {
-		return nil, fmt.Errorf("%w: a snapshot of %d ids holds %d", ErrCorrupt, count, len(s.entries))
+	if count := binary.BigEndian.Uint32(p[len(snapshotMagic):]); int(count) != records || s.size != len(p) {
+		return nil, fmt.Errorf("%w: a snapshot of %d records holds %d", ErrCorrupt, count, records)
 	}
 	return s, nil
 }
@@ -45,13 +46,15 @@ func Restore(p []byte) (*Store, error) {
 // Snapshot encodes the state.
 func (s *Store) Snapshot() []byte {
 	p := append(make([]byte, 0, s.size), snapshotMagic...)
-	p = binary.BigEndian.AppendUint32(p, uint32(len(s.entries)))
+	p, records := p[:snapshotHeader], len(s.entries)
 	for _, e := range s.Entries() {
 		if e.Earlier != nil {
 			p = e.Earlier.appendTo(p)
+			records++
 		}
 		p = e.appendTo(p)
 	}
+	binary.BigEndian.PutUint32(p[len(snapshotMagic):], uint32(records))
 	return p
 }
 
@@ -76,7 +79,7 @@ func (s *Store) apply(e Entry) {
 		case !e.Pipelined:
 		case old.Ordinal == e.Ordinal:
 			e.Earlier = old.Earlier
-		case old.Status.Decided():
+		case old.Status.Decided() && old.Earlier == nil:
 			e.Earlier = old
 		}
 	}
@@ -101,13 +104,13 @@ func (s *Store) Outdate() {
 	for _, old := range s.Entries() {
 		e := *old
 		e.Producer.Epoch, e.Previous, e.Partitions = exhausted, NoProducer, nil // apply keeps the partitions
-		switch {
-		case e.Earlier != nil: // an abort would drop the previous transaction's markers, so it times out after them
+		if e.Earlier != nil {
 			e.Earlier.Producer.Epoch = exhausted
-			e.TimeoutMs = 1
-		case e.Status == Ongoing:
-			e.Status, e.Pipelined = PrepareAbort, false
-		case !e.Status.Decided():
+			e.Partitions = e.Earlier.Partitions // they were reserved
+		}
+		if e.Status == Ongoing {
+			e.Status = PrepareAbort
+		} else if !e.Status.Decided() {
 			e.Status = Dead
 		}
 		s.apply(e)

@@ -229,7 +229,7 @@ func (l *streamLog) endEntries(t *stream.Tail, p *plan, now txn.Now) {
 		if l.truncated || e.Status == txn.Ongoing || p.rolledBack[e.Producer.ID] {
 			m.Interrupt(now, e.ID)
 		} else if e.Status.Decided() {
-			m.Complete(now, e.ID)
+			m.Complete(now, e.ID, e.Ordinal)
 			m.RecordCompletion(now, e.ID)
 		}
 	}

@@ -58,8 +58,8 @@ func (m *modelRun) log(err error) (last txn.Entry) {
 
 func (m *modelRun) writeMarkers() {
 	if m.markers != nil {
+		m.machine.Complete(m.request.Now, m.request.ID, m.markers[0].marker.Ordinal)
 		m.events, m.markers = append(m.events, m.markers...), nil
-		m.machine.Complete(m.request.Now, m.request.ID)
 	}
 }
 
