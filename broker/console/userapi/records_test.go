@@ -220,6 +220,31 @@ func TestTransactionsAndGaps(t *testing.T) {
 	b.fails("record?topic=c&partition=0&offset=5", nil, http.StatusNotFound, "compaction")
 }
 
+// The groups of a page share their requests, and each still has the lag of only its own topics.
+func TestEachListedGroupHasItsOwnLag(t *testing.T) {
+	r := startRig(t, t.TempDir(), nodeConfig())
+	b := r.browser()
+	for topic, records := range map[string]int{"short": 2, "long": 5} {
+		b.create(topic, 1, nil)
+		for range records {
+			ask[object](b, "produce?topic="+topic, object{"partition": 0})
+		}
+	}
+	admin := kadm.NewClient(r.client(""))
+	for group, topics := range map[string][]string{"a": {"short"}, "b": {"long"}, "c": {"short", "long"}} {
+		var offsets kadm.Offsets
+		for _, topic := range topics {
+			offsets.AddOffset(topic, 0, 1, -1)
+		}
+		require.NoError(t, admin.CommitAllOffsets(t.Context(), group, offsets))
+	}
+	lags := map[string]*int64{}
+	for _, row := range ask[console.Page[groupRow]](b, "groups", nil).Rows {
+		lags[row.Group] = row.Lag
+	}
+	assert.Equal(t, map[string]*int64{"a": known(1), "b": known(4), "c": known(5)}, lags)
+}
+
 func TestTopicSettingsAndGroups(t *testing.T) {
 	r := startRig(t, t.TempDir(), nodeConfig())
 	b := r.browser()

@@ -67,8 +67,8 @@ func (ps *Partitions) FindOffsets(sc *host.Scope, until host.Time, queries []Off
 	if err := lookups.run(ps.h, sc); err != nil {
 		return err
 	}
-	//guard:refuse HoldsFence CanServeReads
-	if linearizable && !ps.storage.HoldsFence(sc) || !linearizable && !ps.storage.CanServeReads() {
+	//guard:refuse ConfirmOwnership CanServeReads
+	if linearizable && !ps.storage.ConfirmOwnership(sc) || !linearizable && !ps.storage.CanServeReads() {
 		for i := range queries {
 			queries[i].Found, queries[i].Err = noPosition, cmp.Or(queries[i].Err, ErrNotLeader)
 		}

@@ -29,8 +29,9 @@ func (own *Storage) HoldsFence(sc *host.Scope) bool {
 	return own.member.HoldsLease()
 }
 
-// ConfirmOwnership gives the guarantee of HoldsFence for requests that idle clients repeat, without a store request
-// for each. In a cluster, no other broker can take over this broker's partitions until the controllers have fenced its
+// ConfirmOwnership gives the guarantee of HoldsFence for frequent requests, without the time and the fee of a store
+// request for each.
+// In a cluster, no other broker can take over this broker's partitions until the controllers have fenced its
 // epoch (rule 7), so a linearizable read of the metadata is proof too. Unlike the lease, it depends on no clock.
 func (own *Storage) ConfirmOwnership(sc *host.Scope) bool {
 	member := own.member
@@ -42,7 +43,7 @@ func (own *Storage) ConfirmOwnership(sc *host.Scope) bool {
 	if !member.HoldsLease() {
 		return false
 	}
-	if _, err := member.SyncUntil(sc, own.h.Now().Add(session.CatchUpMax)); err != nil {
+	if _, err := member.SyncUntil(sc, own.h.Now().Add(readLeaseWait)); err != nil {
 		//guard:admit HoldsFence
 		return own.HoldsFence(sc) // the controllers may be electing a leader
 	}
