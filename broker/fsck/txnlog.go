@@ -13,15 +13,20 @@ const (
 	txnSnapshot       = "wTXS\x01"
 	txnRecordFixed    = 57 // the bytes before the transactional id
 	txnPartitionBytes = 20
-	txnPartitionsMax  = 32768
-	txnDead           = 6 // the highest status, which removes the transactional id
+	txnPartitionsMax  = 65536
+	txnPipelined      = 2 // the version of a record whose transactional id keeps its previous transaction
+
+	txnOngoing       = 1
+	txnPrepareCommit = 2
+	txnPrepareAbort  = 3
+	txnDead          = 6 // the highest status, which removes the transactional id
 )
 
 // decodeTxnRecord checks the record that p begins with, and returns its transactional id and its size. A record has the
 // magic at byte 0, the version at 1, the status at 2, the length of the id at 3 and the number of partitions at 5. The
 // id, the partitions and a CRC follow the fixed part.
 func decodeTxnRecord(p []byte) (id []byte, size int, err error) {
-	if len(p) < txnRecordFixed || p[0] != 'T' || p[1] != 1 || p[2] > txnDead {
+	if len(p) < txnRecordFixed || p[0] != 'T' || !isTxnVersionOf(p[1], p[2]) {
 		return nil, 0, errors.New("invalid transaction record header")
 	}
 	idEnd, partitions := txnRecordFixed+int(binary.BigEndian.Uint16(p[3:])), binary.BigEndian.Uint32(p[5:])
@@ -33,6 +38,10 @@ func decodeTxnRecord(p []byte) (id []byte, size int, err error) {
 		return nil, 0, errors.New("transaction record checksum mismatch")
 	}
 	return p[txnRecordFixed:idEnd], end + 4, nil
+}
+
+func isTxnVersionOf(version, status byte) bool {
+	return version == 1 && status <= txnDead || version == txnPipelined && status >= txnOngoing && status <= txnPrepareAbort
 }
 
 // decodeTxnEntry checks an entry of the transaction log, which holds one record.
@@ -52,18 +61,24 @@ func decodeTxnState(p []byte) (ids int, err error) {
 	}
 	count := binary.BigEndian.Uint32(p)
 	var last []byte
-	for p = p[4:]; len(p) > 0; ids++ {
+	records, mayBeKept := 0, false // the last record is an id's first, and a decision
+	for p = p[4:]; len(p) > 0; records++ {
 		id, size, err := decodeTxnRecord(p)
 		if err != nil {
-			return ids, fmt.Errorf("record %d: %w", ids, err)
+			return ids, fmt.Errorf("record %d: %w", records, err)
 		}
-		if bytes.Compare(last, id) >= 0 || p[2] == txnDead {
+		keepsLast := mayBeKept && p[1] == txnPipelined && bytes.Equal(last, id)
+		if !keepsLast && bytes.Compare(last, id) >= 0 || p[2] == txnDead {
 			return ids, fmt.Errorf("transactional id %.100q is out of order or expired", id)
 		}
+		if !keepsLast {
+			ids++
+		}
+		mayBeKept = !keepsLast && (p[2] == txnPrepareCommit || p[2] == txnPrepareAbort)
 		last, p = id, p[size:]
 	}
-	if uint32(ids) != count {
-		return ids, fmt.Errorf("it has %d transactional ids, its header says %d", ids, count)
+	if uint32(records) != count {
+		return ids, fmt.Errorf("it has %d records, its header says %d", records, count)
 	}
 	return ids, nil
 }

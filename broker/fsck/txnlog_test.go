@@ -15,7 +15,13 @@ func goldenTransactions(t testing.TB) []byte {
 }
 
 func TestTransactionLogDecoders(t *testing.T) {
-	golden := goldenTransactions(t)
+	t.Run("complete", func(t *testing.T) { checkTransactionDecoders(t, goldenTransactions(t)) })
+	t.Run("pipelined", func(t *testing.T) {
+		checkTransactionDecoders(t, dump(t, "../internal/txncoord/txn/testdata/snapshot-pipelined.hex"))
+	})
+}
+
+func checkTransactionDecoders(t *testing.T, golden []byte) {
 	ids, err := decodeTxnState(golden)
 	require.NoError(t, err)
 	require.Equal(t, 6, ids)

@@ -30,9 +30,9 @@ func (own *Storage) HoldsFence(sc *host.Scope) bool {
 }
 
 // ConfirmOwnership gives the guarantee of HoldsFence for frequent requests, without the time and the fee of a store
-// request for each.
-// In a cluster, no other broker can take over this broker's partitions until the controllers have fenced its
-// epoch (rule 7), so a linearizable read of the metadata is proof too. Unlike the lease, it depends on no clock.
+// request for each. In a cluster, no other broker can take over this broker's partitions until the controllers have
+// fenced its epoch (rule 7), so a linearizable read of the metadata is proof too. Unlike the lease, it depends on no
+// clock.
 func (own *Storage) ConfirmOwnership(sc *host.Scope) bool {
 	member := own.member
 	if !own.cfg.ObjectWAL || !member.Failover() {
