@@ -54,6 +54,7 @@ func (c *wireClient) to(addr string) wireClient {
 type line struct {
 	target      string // the machine to which addr led at the last dial; "" if the client was not told of it
 	addr        string
+	alias       int32 // 0 unless the client has dialled addr for one of its broker's aliases
 	conn        host.Conn
 	correlation int32 // of the last request sent
 	answered    int32 // of the last response received
@@ -139,7 +140,7 @@ func (c *wireClient) connect(sc *host.Scope, req kmsg.Request) error {
 	sc, cancel := sc.Child(until)
 	defer cancel()
 	for {
-		c.line = c.lineTo(c.whereTo(sc, req))
+		c.line = c.lineFor(sc, req)
 		if c.line.conn != nil {
 			return nil
 		}
@@ -187,13 +188,25 @@ func (c *wireClient) whereTo(sc *host.Scope, req kmsg.Request) string {
 	return c.lead(sc, req)
 }
 
-func (c *wireClient) lineTo(addr string) *line {
+// lineFor gives each alias a connection of its own, as librdkafka does.
+func (c *wireClient) lineFor(sc *host.Scope, req kmsg.Request) *line {
+	if c.guide != nil && c.line.owed() {
+		return c.line
+	}
+	addr := c.whereTo(sc, req)
+	if c.library != aliasedLibrary {
+		return c.lineTo(addr, 0)
+	}
+	return c.lineTo(addr, c.guide.aliasFor(req))
+}
+
+func (c *wireClient) lineTo(addr string, alias int32) *line {
 	for _, l := range c.lines {
-		if l.addr == addr {
+		if l.addr == addr && l.alias == alias {
 			return l
 		}
 	}
-	l := &line{addr: addr}
+	l := &line{addr: addr, alias: alias}
 	c.lines = append(c.lines, l)
 	return l
 }

@@ -161,7 +161,7 @@ func (c *Crowd) start() {
 					a.ops, a.role, a.far = ops[k.ID], k.Role, k.Machine == farClients
 					a.byID, a.first, a.timeless, a.both = k.ByID, k.First, k.Timeless, k.Role != RoleAdmin
 					a.skipsSync = k.SkipsSync
-					a.wire.library = libraryOf(&k)
+					a.wire.library = libraryOf(&k, c.plan.Seed)
 					a.wire.holder = c.newRequestHolder(&k)
 					if len(c.settings.Calms) > 0 && (uint64(k.ID)+c.plan.Seed)%2 == 0 {
 						a.wire.unanswered = &c.unanswered

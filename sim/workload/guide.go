@@ -81,6 +81,18 @@ func (g *guide) leader(list []check.Partition) (addr string, known bool) {
 	return "", false
 }
 
+// aliasFor returns the alias that leads the first partition of a request, or 0. g may be nil.
+func (g *guide) aliasFor(req kmsg.Request) int32 {
+	if g == nil {
+		return 0
+	}
+	list := partitionsOf(req, g.names)
+	if len(list) == 0 || g.leads[list[0]] < aliasIDBase {
+		return 0
+	}
+	return g.leads[list[0]]
+}
+
 // refresh asks some node who leads what. Without an answer the client goes on with what it has.
 func (c *wireClient) refresh(sc *host.Scope) {
 	req := kmsg.NewPtrMetadataRequest()
@@ -94,7 +106,7 @@ func (c *wireClient) refresh(sc *host.Scope) {
 
 // ask asks the node at home; what it says the guide has heeded.
 func (c *wireClient) ask(sc *host.Scope, req kmsg.Request) {
-	c.line = c.lineTo(c.guide.first[c.guide.home])
+	c.line = c.lineTo(c.guide.first[c.guide.home], 0)
 	if c.line.conn == nil && c.dial(sc) != nil {
 		return
 	}

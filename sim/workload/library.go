@@ -11,8 +11,10 @@ import (
 type library struct{ name, version string }
 
 var (
-	javaLibrary = library{"apache-kafka-java", "4.1.0"}
-	libraries   = []library{{}, {"librdkafka", "2.11.1"}, {"kgo", "v1.22.2"}}
+	javaLibrary       = library{"apache-kafka-java", "4.1.0"}
+	librdkafkaLibrary = library{"librdkafka", "2.11.1"}
+	aliasedLibrary    = library{"librdkafka-weir-aliases", librdkafkaLibrary.version}
+	libraries         = []library{{}, librdkafkaLibrary, {"kgo", "v1.22.2"}}
 )
 
 const (
@@ -23,12 +25,17 @@ const (
 
 // libraryOf returns the library of a client. Only transactional producers are Java's, because the others would also
 // have to raise their epoch as Java does when a partition has forgotten them.
-func libraryOf(k *Client) library {
+// In every other seed, the clients of librdkafka ask for broker aliases, except for producers without idempotence.
+func libraryOf(k *Client, seed uint64) library {
 	switch k.Role {
 	case RoleTransactor, RoleTransformer:
 		return javaLibrary
 	case RoleProducer, RoleExactly, RoleReader, RoleCommittedReader:
-		return libraries[int(k.ID)%len(libraries)]
+		l := libraries[int(k.ID)%len(libraries)]
+		if l == librdkafkaLibrary && k.Role != RoleProducer && seed%2 == 1 {
+			return aliasedLibrary
+		}
+		return l
 	default:
 		return library{}
 	}

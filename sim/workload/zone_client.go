@@ -10,8 +10,20 @@ import (
 	"github.com/weirmq/weir/sim/check"
 )
 
-// From docs/operate/zones.md.
-const fallbackIDBase = 1_000_000_000
+// From docs/operate/zones.md and clients.md.
+const (
+	fallbackIDBase = 1_000_000_000
+	aliasIDBase    = 2_000_000_000
+	aliasBlock     = 100
+)
+
+// brokerBehind returns the broker that an id in a response stands for.
+func brokerBehind(id int32) int32 {
+	if id >= aliasIDBase {
+		return (id - aliasIDBase) / aliasBlock
+	}
+	return id % fallbackIDBase
+}
 
 // zoning is what the clients of a run with zone routing know of its cluster.
 type zoning struct {
@@ -89,7 +101,7 @@ func (v *zoneView) told(broker int32, entry string, port int32) {
 	if port == 0 { // a failover hint has withdrawn the address
 		return
 	}
-	target := v.machine(broker % fallbackIDBase)
+	target := v.machine(brokerBehind(broker))
 	v.targets[hostPort(entry, port)] = target
 	if entry == target {
 		return

@@ -23,7 +23,8 @@ import (
 // leaders (replicaSets), and all in sync. Before the broker reports a topic as unknown, it catches up with the
 // controllers; if they do not answer, the topic is LEADER_NOT_AVAILABLE. A partition whose leader is not live is
 // LEADER_NOT_AVAILABLE, and its first replica is offline and its whole ISR. The response names the live broker with the
-// lowest id as the controller, so that all brokers give the same answer.
+// lowest id as the controller, so that all brokers give the same answer. A client that has asked for aliases gets
+// those as the leaders (withAliases).
 //
 // Version notes: v1 controller id, internal flag; v2 cluster id; v5 offline replicas; v6 LISTENER_NOT_FOUND; v7 leader
 // epoch; v8 authorized operations; v10 topic ids; v13 top-level error code. v0 names only replicas that it lists.
@@ -65,7 +66,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.Topics = append(resp.Topics, t.describe(&sets))
 		fitLeaderless(s, c, &sets, t.topic, &resp.Topics[len(resp.Topics)-1])
 	}
-	return encode(c, withOperations(sender, req, withEscape(s, c, resp))), nil
+	return encode(c, withOperations(sender, req, withAliases(s, c, withEscape(s, c, resp)))), nil
 }
 
 func describeAllTopics(s *Server, c *call, sender permissions) (reply, error) {
@@ -86,7 +87,8 @@ func describeAllTopics(s *Server, c *call, sender permissions) (reply, error) {
 			fitLeaderless(s, c, &sets, t, &resp.Topics[len(resp.Topics)-1])
 		}
 	}
-	return encode(c, withOperations(sender, c.req.(*kmsg.MetadataRequest), withEscape(s, c, resp))), nil
+	req := c.req.(*kmsg.MetadataRequest)
+	return encode(c, withOperations(sender, req, withAliases(s, c, withEscape(s, c, resp)))), nil
 }
 
 // newMetadataResponse returns a response with the brokers, and the replica sets that go with them.

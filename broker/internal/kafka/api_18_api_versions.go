@@ -3,11 +3,13 @@ package kafka
 import (
 	"errors"
 	"regexp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/kafka/failoverhint"
 	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/brokeralias"
 	"github.com/weirmq/weir/internal/host"
 )
 
@@ -19,7 +21,7 @@ import (
 //
 // Version notes: v3 client software name and version, which Kafka validates, and features; v5 the cluster and node that
 // the client means to reach (KIP-1242), with the error REBOOTSTRAP_REQUIRED if they are not this broker's. See
-// replacesAddressed for the exception.
+// replacesAddressed for the exception. The software name can ask for aliases (package brokeralias).
 func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ApiVersionsRequest)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
@@ -31,9 +33,8 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode = int16(codeInvalidRequest)
 	case s.replacesAddressed(c, req):
 		return reply{}, errReplaced
-	// The client meant to reach another cluster or node. With zone routing it may know this broker by a second id.
-	case req.ClusterID != nil &&
-		(*req.ClusterID != metadata.KafkaID(s.Member.ClusterID) || req.NodeID != addressedID(s, c)):
+	// The client meant to reach another cluster or node.
+	case req.ClusterID != nil && (*req.ClusterID != metadata.KafkaID(s.Member.ClusterID) || !s.isAddressed(c, req)):
 		resp.ErrorCode = int16(codeRebootstrapRequired)
 	default:
 		s.fillAPIVersions(resp)
@@ -41,9 +42,19 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 		if named && c.conn != nil {
 			c.conn.client.SetSoftware(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 			c.conn.hints.learn(failoverhint.Software(req.ClientSoftwareName, req.ClientSoftwareVersion))
+			c.conn.wantsAliases.Store(req.ClientSoftwareName == brokeralias.SoftwareName)
 		}
 	}
 	return encode(c, resp), nil
+}
+
+// isAddressed reports whether the request names this broker: by its id, that of its fallback, or an alias.
+func (s *Server) isAddressed(c *call, req *kmsg.ApiVersionsRequest) bool {
+	id := addressedID(s, c)
+	if req.NodeID == id {
+		return true
+	}
+	return req.ClientSoftwareName == brokeralias.SoftwareName && slices.Contains(s.aliases(c).Of(id), req.NodeID)
 }
 
 // errReplaced closes a connection without a response or a warning.
@@ -58,7 +69,7 @@ var errReplaced = errors.New("broker: the client meant to reach the broker that 
 func (s *Server) replacesAddressed(c *call, req *kmsg.ApiVersionsRequest) bool {
 	sameCluster := req.ClusterID != nil && *req.ClusterID == metadata.KafkaID(s.Member.ClusterID)
 	isJava := req.ClientSoftwareName == failoverhint.JavaSoftware
-	return isJava && sameCluster && req.NodeID != addressedID(s, c) && s.Member.Failover()
+	return isJava && sameCluster && !s.isAddressed(c, req) && s.Member.Failover()
 }
 
 // softwareName is Kafka's pattern for both the name and the version of a client's software.

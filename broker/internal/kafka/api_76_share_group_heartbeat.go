@@ -25,6 +25,9 @@ func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error
 	if problem := checkShareHeartbeat(req); problem != "" {
 		return refuse(codeInvalidRequest, problem)
 	}
+	if c.wantsAliases() {
+		return refuse(codeInvalidRequest, shareAliasesText)
+	}
 	// A join must see the topics and the group settings that its client has just made.
 	if req.MemberEpoch == group.JoinEpoch && s.Topics.CatchUp(sc) != nil {
 		return refuse(codeCoordinatorLoadInProgress, "")

@@ -37,6 +37,8 @@ type conn struct {
 	hints   connHints
 	escape  escape
 
+	wantsAliases atomic.Bool // its ApiVersions request has asked for them
+
 	identity  *access.Client // reader task only; nil before the first request
 	session   saslSession    // reader task only
 	openedAt  host.Time

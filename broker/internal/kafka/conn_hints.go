@@ -171,19 +171,22 @@ func (h *connHints) withdrawAddresses(c *call) []session.Endpoint {
 	if item.code != codeNone || topic == nil || !topic.Has(item.partition) || !listed {
 		return nil
 	}
-	led := &topic.Partitions[item.partition]
-	if led.Leader != self.ID || h.take(failoverhint.ProduceResponse) == failoverhint.None {
+	led := leaderHint(topic, item.partition)
+	if led.leader != self.ID || h.take(failoverhint.ProduceResponse) == failoverhint.None {
 		return nil
 	}
+	aliases := s.aliasesFor(c)
 	var endpoints []session.Endpoint
 	for _, loss := range failover.Lost {
 		// The client may have requests in flight to a broker that has come back, and would send them a second time.
 		if s.h.Now().Sub(loss.At) < failoverhint.Lifetime && !s.failovers.isLive(loss.Broker) {
-			endpoints = append(endpoints, session.Endpoint{ID: loss.Broker, Host: self.Host, Port: 0})
+			nowhere := session.Endpoint{ID: loss.Broker, Host: self.Host, Port: 0}
+			endpoints = append(endpoints, underEachID(aliases, nowhere)...)
 		}
 	}
 	if len(endpoints) > 0 {
-		item.hint = hint{known: true, leader: led.Leader, epoch: led.LeaderEpoch}
+		led.leader = aliases.Leader(led.leader, led.topic, led.partition)
+		item.hint = led
 	}
 	return endpoints
 }

@@ -3,9 +3,11 @@ package kafka
 import (
 	"encoding/binary"
 	"slices"
+	"uuid"
 
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/internal/probe"
 )
 
 // hint tells a client that asked the wrong broker, or with an old leader epoch, who leads (KIP-951). The zero hint says
@@ -14,6 +16,9 @@ type hint struct {
 	known  bool
 	leader int32
 	epoch  int32
+
+	topic     uuid.UUID // with partition, it chooses among the leader's aliases
+	partition int32
 }
 
 // hintFor is who leads a partition, if that answers a request refused with code.
@@ -26,15 +31,22 @@ func (s *Server) hintFor(t *replica.Topic, partition int32, code Code) hint {
 	if ref.Leader < 0 || ref.Leader == s.Member.NodeID && code == codeNotLeaderOrFollower { // not yet: ask again
 		return hint{}
 	}
-	return hint{known: true, leader: ref.Leader, epoch: ref.LeaderEpoch}
+	return leaderHint(t, partition)
+}
+
+func leaderHint(t *replica.Topic, partition int32) hint {
+	ref := &t.Partitions[partition]
+	return hint{known: true, leader: ref.Leader, epoch: ref.LeaderEpoch, topic: t.ID, partition: partition}
 }
 
 // endpoints returns where the leaders are that an answer names. Hints of those that are not live are taken back.
+// The others get the id that Metadata gives this client, or all hinted partitions would share one connection.
 func (s *Server) endpoints(c *call, hints []*hint) []session.Endpoint {
 	if !slices.ContainsFunc(hints, func(h *hint) bool { return h.known }) {
 		return nil
 	}
 	live := s.brokersFor(c)
+	aliases := s.aliasesFor(c)
 	var list []session.Endpoint
 	for _, h := range hints {
 		if !h.known {
@@ -43,7 +55,15 @@ func (s *Server) endpoints(c *call, hints []*hint) []session.Endpoint {
 		n, there := session.FindEndpoint(live, h.leader)
 		if !there {
 			*h = hint{}
-		} else if _, listed := session.FindEndpoint(list, n.ID); !listed {
+			continue
+		}
+		n.ID = aliases.Leader(h.leader, h.topic, h.partition)
+		if n.ID != h.leader {
+			probe.Hit(probe.BrokerAliasHinted)
+		}
+		h.leader = n.ID
+		_, listed := session.FindEndpoint(list, n.ID)
+		if !listed {
 			list = append(list, n)
 		}
 	}

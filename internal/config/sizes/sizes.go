@@ -96,6 +96,6 @@ func (s Size) Summary() string {
 // Conditions states in whole sentences what the figures of Summary hold for.
 const Conditions = `Those figures are for three zones with zone routing, one subscription and one day's retention.
 The costs are calculated at AWS's prices. The loads and times were measured with Java producers on one
-x86 machine, and those of large are simulated. An idempotent producer of librdkafka that writes to
-many partitions waits far longer; see docs/operate/sizing.md.
+x86 machine, and those of large are simulated. An idempotent producer of librdkafka waits longer,
+and far longer without the settings of librdkafka-producer.properties; see docs/operate/sizing.md.
 `

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/internal/brokeralias"
 )
 
 // usdPerMonth is the price of one PUT a second in Amazon S3's us-east-1. A test compares it with the built-in table.
@@ -32,6 +33,7 @@ type Client struct {
 var kafkaCures = []struct{ marker, linger, cure string }{
 	{"apache-kafka-java", "linger.ms", "Raise batch.size and linger.ms, and do not wait for each send(). " +
 		"With idempotence, max.in.flight.requests.per.connection cannot exceed 5."},
+	{brokeralias.SoftwareName, "linger.ms", aliasedLibrdkafkaCure},
 	{"rdkafka", "linger.ms", librdkafkaCure},
 	{"confluent-kafka", "linger.ms", librdkafkaCure},
 	{"kgo", "ProducerLinger", "Use Produce instead of ProduceSync, and raise ProducerLinger and ProducerBatchMaxBytes."},
@@ -48,12 +50,21 @@ const librdkafkaCure = "Raise linger.ms and max.in.flight, and do not flush afte
 // idempotentWindow is the most requests that an idempotent Kafka producer has in flight.
 const idempotentWindow = 5
 
-// idempotentLibrdkafkaCure is for a client whose partitions take turns. Neither lingering nor a higher budget gives it
-// the latency of other clients.
-const idempotentLibrdkafkaCure = "With enable.idempotence, librdkafka writes only five partitions of a broker at a " +
-	"time, and the others wait for their turn. Use a client that puts all partitions in one request, such as " +
-	"Java's or franz-go, or give each producer fewer partitions. For records without a key, raising " +
-	"sticky.partitioning.linger.ms does that."
+// These are for a client whose partitions take turns. Neither lingering nor a higher budget gives it the latency of
+// other clients.
+const (
+	takesTurns = "With enable.idempotence, librdkafka writes only five partitions of a broker at a time, and the " +
+		"others wait for their turn."
+	askForAliases = "Set " + brokeralias.Setting + " in this producer, so that each broker appears under several ids."
+	// javaScriptSoftware is Confluent's binding for JavaScript, which overwrites the setting that asks for aliases.
+	javaScriptSoftware = "confluent-kafka-javascript"
+	useFewerPartitions = "This binding cannot ask for broker aliases, so give each producer fewer partitions. For " +
+		"records without a key, raising sticky.partitioning.linger.ms does that."
+)
+
+const aliasedLibrdkafkaCure = "This producer has broker aliases already. With enable.idempotence, librdkafka sends " +
+	"no more to a partition while five of its records are unacknowledged. Raise linger.ms and batch.size, and do not " +
+	"flush after each record."
 
 // cures are by protocol.
 var cures = map[string]string{
@@ -84,12 +95,19 @@ func (c Client) cure() (cure, linger string) {
 	return cures[c.Protocol], "linger.ms"
 }
 
+func (c Client) cureForTurns() string {
+	if strings.HasPrefix(c.Software, javaScriptSoftware) {
+		return useFewerPartitions
+	}
+	return askForAliases
+}
+
 // Advise says in whole sentences why a client is held back and what to change, or nothing if it is not. The text
 // contains nothing that the client has sent.
 func Advise(r Report, client Client, budget Budget) string {
 	cure, setting := client.cure()
 	if r.Window == idempotentWindow && cure == librdkafkaCure {
-		return describeWindow(r.Window) + " " + idempotentLibrdkafkaCure
+		return describeWindow(r.Window) + " " + takesTurns + " " + client.cureForTurns()
 	}
 	if linger := clustersettings.ProducerLinger(budget.PutsPerSecond); linger > 0 && setting != "" {
 		cure += fmt.Sprintf(" Set %s to %d ms, a quarter of the time between this WAL's PUTs.",

@@ -190,12 +190,25 @@ func TestIdempotentLibrdkafkaIsNotAdvisedToLingerOrToPayMore(t *testing.T) {
 	client := Client{Protocol: "Kafka", Name: "rdkafka"}
 	for _, cause := range []Cause{ClientWindow, WALBudget} {
 		advice := Advise(Report{Cause: cause, Window: 5}, client, Budget{PutsPerSecond: 10})
-		assert.Contains(t, advice, "give each producer fewer partitions")
+		assert.Contains(t, advice, "Set client.software.name=librdkafka-weir-aliases ")
 		assert.NotContains(t, advice, "idempotence=false", "no advice may cause duplicates")
 		assert.NotContains(t, advice, "Raise linger.ms")
 		assert.NotContains(t, advice, "weir.wal.budget")
 	}
 	assert.Contains(t, Advise(Report{Cause: ClientWindow, Window: 1}, client, Budget{}), "do not flush after each record")
+}
+
+func TestAliasesAreAdvisedOnlyToAClientThatCanStillAskForThem(t *testing.T) {
+	for software, want := range map[string]string{
+		"librdkafka-weir-aliases 2.17.0-rdkafka-2.17.0":       "has broker aliases already",
+		"confluent-kafka-javascript 1.4.0-librdkafka-v2.11.0": "give each producer fewer partitions",
+	} {
+		client := Client{Protocol: "Kafka", Software: software, Name: "rdkafka"}
+		advice := Advise(Report{Cause: WALBudget, Window: 5}, client, Budget{PutsPerSecond: 2})
+		assert.Contains(t, advice, want)
+		assert.NotContains(t, advice, "client.software.name")
+		assert.NotContains(t, advice, "max.in.flight", "librdkafka refuses more than five with idempotence")
+	}
 }
 
 func TestAdviceGivesThePriceOfAHigherBudget(t *testing.T) {

@@ -49,6 +49,7 @@ const (
 
 	javaFile       = "java.properties"
 	librdkafkaFile = "librdkafka.properties"
+	producerFile   = "librdkafka-producer.properties"
 )
 
 // sharedFiles are the secrets that every node has a copy of.

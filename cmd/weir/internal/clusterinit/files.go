@@ -193,8 +193,14 @@ ssl.truststore.type=PEM
 ssl.truststore.certificates=%s
 %s`
 
-const librdkafkaText = `# For clients built on librdkafka: kcat -F librdkafka.properties
-# Give an application its own user instead of admin: see weir user and weir acl.
+const (
+	librdkafkaHeader = "# For consumers and tools built on librdkafka: kcat -F " + librdkafkaFile + "\n" +
+		"# Give producers " + producerFile + " instead.\n"
+	producerHeader = "# For producers built on librdkafka: kcat -P -F " + producerFile + "\n" +
+		"# Give consumers and tools " + librdkafkaFile + " instead.\n"
+)
+
+const librdkafkaText = `# Give an application its own user instead of admin: see weir user and weir acl.
 bootstrap.servers=%s
 security.protocol=SASL_SSL
 # From librdkafka 2.6.1, SCRAM-SHA-512 works too.
@@ -221,7 +227,9 @@ func (c *cluster) addClient(t *tree) error {
 	ca := strings.ReplaceAll(strings.TrimSpace(string(c.ca.cert)), "\n", " \\\n  ")
 	t.secret(dir, javaFile, fmt.Appendf(nil, javaText, brokers, password, ca,
 		c.javaRetrySettings()+c.javaProducerSettings()+c.clientZone()))
-	t.secret(dir, librdkafkaFile, fmt.Appendf(nil, librdkafkaText, brokers, password,
+	t.secret(dir, librdkafkaFile, fmt.Appendf([]byte(librdkafkaHeader), librdkafkaText, brokers, password,
 		filepath.Join(dir, "ca.crt"), c.librdkafkaSettings()+c.clientZone()))
+	t.secret(dir, producerFile, fmt.Appendf([]byte(producerHeader), librdkafkaText, brokers, password,
+		filepath.Join(dir, "ca.crt"), c.librdkafkaProducerSettings()+c.clientZone()))
 	return nil
 }

@@ -34,6 +34,7 @@ func Resize(o Options) (Result, error) {
 	edits := []edit{
 		{filepath.Join(profile.ClientDir, javaFile), javaSizeLines, c.javaProducerSettings()},
 		{filepath.Join(profile.ClientDir, librdkafkaFile), librdkafkaSizeLines, c.librdkafkaSettings()},
+		{filepath.Join(profile.ClientDir, producerFile), producerSizeLines, c.librdkafkaProducerSettings()},
 	}
 	nodeLines := nodeSizeLines
 	if c.hasFleet() { // the capacity of the earlier size's machine would mislead the autoscaler

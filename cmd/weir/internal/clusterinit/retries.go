@@ -1,5 +1,11 @@
 package clusterinit
 
+import (
+	"slices"
+
+	"github.com/weirmq/weir/internal/brokeralias"
+)
+
 // With their default timeouts, some clients wait for minutes for a machine that has disappeared. A short timeout of
 // requests also expires during a pause of the object store, while the broker still stores the batch. The producer then
 // sends it again, so such a timeout is only ever written together with idempotence.
@@ -8,6 +14,12 @@ const (
 	idempotence     = idempotenceHelp + "enable.idempotence=true\n"
 	timeoutsHelp    = "# These limit the wait for a broker whose machine has disappeared.\n"
 	setupTimeout    = "socket.connection.setup.timeout.ms=2000\n"
+	socketTimeout   = "socket.timeout.ms=5000\n"
+)
+
+const (
+	aliasesHelp = "# Each broker appears under several ids. Otherwise only five of its partitions are written at a time.\n"
+	aliases     = aliasesHelp + brokeralias.Setting + "\n"
 )
 
 // librdkafkaSizeLines are the beginnings of the lines of librdkafkaSettings.
@@ -15,6 +27,9 @@ var librdkafkaSizeLines = []string{
 	lingerHelp, "linger.ms=", idempotenceHelp, "enable.idempotence=", timeoutsHelp, "socket.timeout.ms=",
 	"socket.connection.setup.timeout.ms=",
 }
+
+// producerSizeLines is the same for librdkafkaProducerSettings.
+var producerSizeLines = slices.Concat(librdkafkaSizeLines, []string{aliasesHelp, brokeralias.Setting})
 
 // canFailOver reports whether a short timeout is of any use, because another node can take over.
 func (c *cluster) canFailOver() bool { return len(c.nodes) > 1 }
@@ -29,8 +44,21 @@ func (c *cluster) javaRetrySettings() string {
 		"metadata.recovery.rebootstrap.trigger.ms=5000\n"
 }
 
-// librdkafkaSettings returns the lines of librdkafka's file that depend on the WAL's budget. An idempotent librdkafka
-// writes only five partitions of a broker for each PUT, so at a low budget its records could wait for minutes.
+// librdkafkaProducerSettings asks for aliases only on the object WAL. A volume acknowledges so soon that they would
+// gain little for their connections.
+func (c *cluster) librdkafkaProducerSettings() string {
+	text := c.lingerSetting() + idempotence
+	if c.WAL == WALObject {
+		text += aliases
+	}
+	if c.canFailOver() {
+		text += timeoutsHelp + setupTimeout + socketTimeout
+	}
+	return text
+}
+
+// librdkafkaSettings is for the file without aliases, which a producer may be given too. With idempotence that writes
+// only five partitions of a broker for each PUT, so at a low budget its records could wait for minutes.
 func (c *cluster) librdkafkaSettings() string {
 	puts := c.putsPerSecond()
 	idempotent := puts == 0 || puts >= defaultBudget
@@ -42,7 +70,7 @@ func (c *cluster) librdkafkaSettings() string {
 		text += timeoutsHelp + setupTimeout
 	}
 	if c.canFailOver() && idempotent {
-		text += "socket.timeout.ms=5000\n"
+		text += socketTimeout
 	}
 	return text
 }

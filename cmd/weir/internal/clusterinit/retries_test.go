@@ -38,6 +38,13 @@ func TestAShortTimeoutComesOnlyWithIdempotence(t *testing.T) {
 			assert.Equal(t, test.idempotent, strings.Contains(librdkafka, "\nenable.idempotence=true\n"))
 			assert.Equal(t, test.short, strings.Contains(librdkafka, "socket.timeout.ms"))
 			assert.Contains(t, files["client/"+javaFile], "\nenable.idempotence=true\n")
+			assert.NotContains(t, librdkafka, "client.software.name", "consumers need no aliases")
+			producer := files["client/"+producerFile]
+			assert.Equal(t, 1, strings.Count(producer, "\nenable.idempotence=true\n"))
+			assert.Equal(t, test.hosts != "a", strings.Contains(producer, "\nsocket.timeout.ms=5000\n"))
+			_, rest, asks := strings.Cut(producer, "\nclient.software.name=librdkafka-weir-aliases\n")
+			assert.Equal(t, strings.Contains(files["node-1/"+ConfigFile], "\nwal: object\n"), asks)
+			assert.NotContains(t, rest, "client.software.name")
 			for name, text := range files {
 				assert.NotContains(t, text, "retention", "%s must not delete records unasked", name)
 			}
