@@ -12,7 +12,7 @@ import (
 
 const (
 	aliasedSoftware = "librdkafka-weir-aliases"
-	aliasesEach     = 17
+	aliasesEach     = 31
 )
 
 func aliasesOf(broker int32) (ids []int32) {

@@ -20,14 +20,25 @@ const (
 	blocks    = 1_000_000
 )
 
-// totalMax bounds the aliases of all brokers together, because each costs a client a thread and three file descriptors.
-// Only a cluster that is too large even for the least of counts exceeds it.
-const totalMax = 128
+const (
+	// shares is the number of parts into which a broker's partitions are dealt, and so the most aliases that it has. It is
+	// a prime, because a broker often leads every nth partition of a topic, and those would otherwise fall into a few.
+	shares = 31
+	// totalMax bounds the aliases of all brokers together, because each costs a client a thread and file descriptors. Only
+	// countMin exceeds it.
+	totalMax = 128
+	countMin = 2
+)
 
-// counts are the numbers of aliases that a broker can have. They are primes, because a broker often leads every nth
-// partition of a topic, and those would otherwise share a few aliases. They are far apart, so that few changes of the
-// cluster's size change the aliases.
-var counts = []int32{17, 7, 3, 2}
+// countFor returns how many aliases each of so many brokers has. It halves when the cluster doubles, so that few
+// changes of the cluster's size change the aliases, and each alias has about as many shares as the others.
+func countFor(brokers int) int32 {
+	count := shares
+	for count > countMin && count*brokers > totalMax {
+		count = (count + 1) / 2
+	}
+	return int32(count)
+}
 
 // Table has the aliases of a cluster's brokers. The zero Table has none.
 type Table struct {
@@ -38,13 +49,7 @@ type Table struct {
 // NewTable returns the aliases of the brokers with these ids, which may come in any order and more than once.
 func NewTable(brokers []int32) Table {
 	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
-	t := Table{first: make(map[int32]int32, len(brokers))}
-	for _, count := range counts {
-		t.count = count
-		if int(count)*len(brokers) <= totalMax {
-			break
-		}
-	}
+	t := Table{count: countFor(len(brokers)), first: make(map[int32]int32, len(brokers))}
 	// A node id can be almost any int32. A client would confuse two brokers whose ids or aliases were in one block.
 	taken := map[int32]bool{}
 	for _, id := range brokers {
@@ -85,5 +90,5 @@ func (t Table) Leader(broker int32, topic [16]byte, partition int32) int32 {
 	}
 	// Without the topic, all topics that have one partition would share an alias.
 	place := int64(binary.BigEndian.Uint32(topic[12:])) + int64(partition)
-	return first + int32(place%int64(t.count))
+	return first + int32(place%shares)%t.count
 }

@@ -18,7 +18,7 @@ func brokersUpTo(n int32) (ids []int32) {
 }
 
 func TestALargerClusterHasFewerAliasesForEachBroker(t *testing.T) {
-	for brokers, want := range map[int32]int{1: 17, 7: 17, 8: 7, 18: 7, 19: 3, 42: 3, 43: 2, 500: 2} {
+	for brokers, want := range map[int32]int{1: 31, 4: 31, 5: 16, 8: 16, 9: 8, 16: 8, 17: 4, 32: 4, 33: 2, 500: 2} {
 		aliases := NewTable(brokersUpTo(brokers)).Of(1)
 		assert.Len(t, aliases, want, "%d brokers", brokers)
 		assert.EqualValues(t, 2_000_000_100, aliases[0])
@@ -57,16 +57,16 @@ func TestNoIDStandsForTwoBrokers(t *testing.T) {
 	})
 }
 
-func TestPartitionsThatArePlacedInTurnFitIntoOneRound(t *testing.T) {
-	const inFlight = 5
-	for brokers := int32(1); brokers <= 7; brokers++ {
+func TestPartitionsThatArePlacedInTurnAreSpreadOverTheAliases(t *testing.T) {
+	for brokers := int32(1); brokers < shares; brokers++ {
 		table := NewTable(brokersUpTo(brokers))
-		led := map[int32]int{}
-		for partition := range 17 * inFlight * brokers {
+		led := map[int32]int32{}
+		for partition := range shares * brokers {
 			led[table.Leader(1+partition%brokers, [16]byte{15: 9}, partition)]++
 		}
+		assert.Len(t, led, int(table.count*brokers))
 		for alias, partitions := range led {
-			assert.Equal(t, inFlight, partitions, "alias %d among %d brokers", alias, brokers)
+			assert.InDelta(t, float64(shares)/float64(table.count), partitions, 1, "alias %d, %d brokers", alias, brokers)
 		}
 	}
 }
@@ -77,5 +77,5 @@ func TestTopicsWithOnePartitionUseAllAliases(t *testing.T) {
 	for n := range byte(100) {
 		used[table.Leader(1, [16]byte{15: n}, 0)] = true
 	}
-	assert.Len(t, used, 17)
+	assert.Len(t, used, shares)
 }

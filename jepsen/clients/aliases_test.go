@@ -14,7 +14,7 @@ import (
 
 const (
 	aliasedPartitions = 64
-	aliasesEach       = 17
+	aliasesEach       = 31
 )
 
 // TestLibrdkafkaWritesThroughBrokerAliases has producers with a client id of their own write to all partitions, before
