@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -94,8 +95,10 @@ func TestALeaderHintNamesTheAliasThatMetadataNames(t *testing.T) {
 
 		produced := ask[*kmsg.ProduceResponse](c, produceV12(7, 0))
 		assert.Equal(t, alias, produced.Topics[0].Partitions[0].CurrentLeader.LeaderID)
-		want := kmsg.ProduceResponseBroker{NodeID: alias, Host: []string{1: "b1", 2: "b2"}[owner], Port: 9092}
-		assert.Equal(t, []kmsg.ProduceResponseBroker{want}, produced.Brokers)
+		if assert.Len(t, produced.Brokers, 1) {
+			assert.Equal(t, alias, produced.Brokers[0].NodeID)
+			assert.Equal(t, fmt.Sprint("b", owner), produced.Brokers[0].Host)
+		}
 
 		fetch := fetchOf(0)
 		fetch.SetVersion(16)

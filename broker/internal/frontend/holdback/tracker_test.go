@@ -152,7 +152,7 @@ func TestTheTimeBetweenReadsCountsWhileItPasses(t *testing.T) {
 func TestAdviceNamesTheSettingsOfTheClientsLibrary(t *testing.T) {
 	for client, want := range map[Client]string{
 		{"Kafka", "apache-kafka-java 4.1.0", "sarama-like"}:    "Raise batch.size and linger.ms",
-		{"Kafka", "confluent-kafka-python 2.3.0", "app"}:       "sticky.partitioning.linger.ms",
+		{"Kafka", "confluent-kafka-python 2.3.0", "app"}:       "client.software.name",
 		{"Kafka", "kgo 1.20.0", "app"}:                         "ProducerLinger",
 		{"Kafka", "", "sarama"}:                                "Net.MaxOpenRequests",
 		{"Kafka", "", "app@h (github.com/segmentio/kafka-go)"}: "WriteMessages",
@@ -195,7 +195,9 @@ func TestIdempotentLibrdkafkaIsNotAdvisedToLingerOrToPayMore(t *testing.T) {
 		assert.NotContains(t, advice, "Raise linger.ms")
 		assert.NotContains(t, advice, "weir.wal.budget")
 	}
-	assert.Contains(t, Advise(Report{Cause: ClientWindow, Window: 1}, client, Budget{}), "do not flush after each record")
+	advice := Advise(Report{Cause: ClientWindow, Window: 1}, client, Budget{})
+	assert.Contains(t, advice, "do not flush after each record")
+	assert.Contains(t, advice, "sticky.partitioning.linger.ms")
 }
 
 func TestAliasesAreAdvisedOnlyToAClientThatCanStillAskForThem(t *testing.T) {
