@@ -71,6 +71,12 @@ func TestPartitionsThatArePlacedInTurnAreSpreadOverTheAliases(t *testing.T) {
 	}
 }
 
+func TestAProducerLingersForTheTimeBetweenTwoPUTs(t *testing.T) {
+	for budget, want := range map[float64]int64{0: 50, 0.5: 2000, 2: 500, 3: 333, 10: 100, 1000: 50} {
+		assert.Equal(t, want, Linger(budget).Milliseconds(), "a budget of %v", budget)
+	}
+}
+
 func TestTopicsWithOnePartitionUseAllAliases(t *testing.T) {
 	table := NewTable([]int32{1})
 	used := map[int32]bool{}

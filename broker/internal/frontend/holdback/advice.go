@@ -33,7 +33,7 @@ type Client struct {
 var kafkaCures = []struct{ marker, linger, cure string }{
 	{"apache-kafka-java", "linger.ms", "Raise batch.size and linger.ms, and do not wait for each send(). " +
 		"With idempotence, max.in.flight.requests.per.connection cannot exceed 5."},
-	{brokeralias.SoftwareName, "linger.ms", aliasedLibrdkafkaCure},
+	{brokeralias.SoftwareName, "", aliasedLibrdkafkaCure},
 	{"rdkafka", "linger.ms", librdkafkaCure},
 	{"confluent-kafka", "linger.ms", librdkafkaCure},
 	{"kgo", "ProducerLinger", "Use Produce instead of ProduceSync, and raise ProducerLinger and ProducerBatchMaxBytes."},
@@ -63,8 +63,8 @@ const (
 )
 
 const aliasedLibrdkafkaCure = "This producer has broker aliases already. With enable.idempotence, librdkafka sends " +
-	"no more to a partition while five of its records are unacknowledged. Raise linger.ms and batch.size, and do not " +
-	"flush after each record."
+	"no more to a partition while five of its records are unacknowledged. Raise batch.size, and do not flush after " +
+	"each record."
 
 // cures are by protocol.
 var cures = map[string]string{
@@ -95,11 +95,16 @@ func (c Client) cure() (cure, linger string) {
 	return cures[c.Protocol], "linger.ms"
 }
 
-func (c Client) cureForTurns() string {
+func (c Client) cureForTurns(budget Budget) string {
 	if strings.HasPrefix(c.Software, javaScriptSoftware) {
 		return useFewerPartitions
 	}
-	return askForAliases
+	return askForAliases + " " + lingerWithAliases(budget)
+}
+
+func lingerWithAliases(budget Budget) string {
+	return fmt.Sprintf("With aliases, set linger.ms to at least %d ms, or librdkafka's threads spin while they wait.",
+		brokeralias.Linger(budget.PutsPerSecond).Milliseconds())
 }
 
 // Advise says in whole sentences why a client is held back and what to change, or nothing if it is not. The text
@@ -107,7 +112,10 @@ func (c Client) cureForTurns() string {
 func Advise(r Report, client Client, budget Budget) string {
 	cure, setting := client.cure()
 	if r.Window == idempotentWindow && cure == librdkafkaCure {
-		return describeWindow(r.Window) + " " + takesTurns + " " + client.cureForTurns()
+		return describeWindow(r.Window) + " " + takesTurns + " " + client.cureForTurns(budget)
+	}
+	if cure == aliasedLibrdkafkaCure {
+		cure += " " + lingerWithAliases(budget)
 	}
 	if linger := clustersettings.ProducerLinger(budget.PutsPerSecond); linger > 0 && setting != "" {
 		cure += fmt.Sprintf(" Set %s to %d ms, a quarter of the time between this WAL's PUTs.",

@@ -191,6 +191,7 @@ func TestIdempotentLibrdkafkaIsNotAdvisedToLingerOrToPayMore(t *testing.T) {
 	for _, cause := range []Cause{ClientWindow, WALBudget} {
 		advice := Advise(Report{Cause: cause, Window: 5}, client, Budget{PutsPerSecond: 10})
 		assert.Contains(t, advice, "Set client.software.name=librdkafka-weir-aliases ")
+		assert.Contains(t, advice, "linger.ms to at least 100 ms")
 		assert.NotContains(t, advice, "idempotence=false", "no advice may cause duplicates")
 		assert.NotContains(t, advice, "Raise linger.ms")
 		assert.NotContains(t, advice, "weir.wal.budget")

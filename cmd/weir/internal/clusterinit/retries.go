@@ -1,6 +1,7 @@
 package clusterinit
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/weirmq/weir/internal/brokeralias"
@@ -20,6 +21,7 @@ const (
 const (
 	aliasesHelp = "# Each broker appears under several ids. Otherwise only five of its partitions are written at a time.\n"
 	aliases     = aliasesHelp + brokeralias.Setting + "\n"
+	spinHelp    = "# The time between two PUTs. With less, the threads for those ids spin while they wait.\n"
 )
 
 // librdkafkaSizeLines are the beginnings of the lines of librdkafkaSettings.
@@ -29,7 +31,7 @@ var librdkafkaSizeLines = []string{
 }
 
 // producerSizeLines is the same for librdkafkaProducerSettings.
-var producerSizeLines = slices.Concat(librdkafkaSizeLines, []string{aliasesHelp, brokeralias.Setting})
+var producerSizeLines = slices.Concat(librdkafkaSizeLines, []string{aliasesHelp, brokeralias.Setting, spinHelp})
 
 // canFailOver reports whether a short timeout is of any use, because another node can take over.
 func (c *cluster) canFailOver() bool { return len(c.nodes) > 1 }
@@ -47,9 +49,9 @@ func (c *cluster) javaRetrySettings() string {
 // librdkafkaProducerSettings asks for aliases only on the object WAL. A volume acknowledges so soon that they would
 // gain little for their connections.
 func (c *cluster) librdkafkaProducerSettings() string {
-	text := c.lingerSetting() + idempotence
+	text := idempotence
 	if c.WAL == WALObject {
-		text += aliases
+		text += aliases + spinHelp + fmt.Sprintf("linger.ms=%d\n", brokeralias.Linger(c.putsPerSecond()).Milliseconds())
 	}
 	if c.canFailOver() {
 		text += timeoutsHelp + setupTimeout + socketTimeout

@@ -45,6 +45,10 @@ func TestAShortTimeoutComesOnlyWithIdempotence(t *testing.T) {
 			_, rest, asks := strings.Cut(producer, "\nclient.software.name=librdkafka-weir-aliases\n")
 			assert.Equal(t, strings.Contains(files["node-1/"+ConfigFile], "\nwal: object\n"), asks)
 			assert.NotContains(t, rest, "client.software.name")
+			assert.Equal(t, asks, strings.Count(producer, "\nlinger.ms=") == 1)
+			if test.size == "small" && test.resize == "" || test.resize == "small" {
+				assert.Contains(t, producer, "\nlinger.ms=500\n")
+			}
 			for name, text := range files {
 				assert.NotContains(t, text, "retention", "%s must not delete records unasked", name)
 			}
