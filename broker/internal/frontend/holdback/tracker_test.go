@@ -152,7 +152,7 @@ func TestTheTimeBetweenReadsCountsWhileItPasses(t *testing.T) {
 func TestAdviceNamesTheSettingsOfTheClientsLibrary(t *testing.T) {
 	for client, want := range map[Client]string{
 		{"Kafka", "apache-kafka-java 4.1.0", "sarama-like"}:    "Raise batch.size and linger.ms",
-		{"Kafka", "confluent-kafka-python 2.3.0", "app"}:       "sticky.partitioning.linger.ms",
+		{"Kafka", "confluent-kafka-python 2.3.0", "app"}:       "client.software.name",
 		{"Kafka", "kgo 1.20.0", "app"}:                         "ProducerLinger",
 		{"Kafka", "", "sarama"}:                                "Net.MaxOpenRequests",
 		{"Kafka", "", "app@h (github.com/segmentio/kafka-go)"}: "WriteMessages",
@@ -190,12 +190,28 @@ func TestIdempotentLibrdkafkaIsNotAdvisedToLingerOrToPayMore(t *testing.T) {
 	client := Client{Protocol: "Kafka", Name: "rdkafka"}
 	for _, cause := range []Cause{ClientWindow, WALBudget} {
 		advice := Advise(Report{Cause: cause, Window: 5}, client, Budget{PutsPerSecond: 10})
-		assert.Contains(t, advice, "give each producer fewer partitions")
+		assert.Contains(t, advice, "Set client.software.name=librdkafka-weir-aliases ")
+		assert.Contains(t, advice, "linger.ms to at least 100 ms")
 		assert.NotContains(t, advice, "idempotence=false", "no advice may cause duplicates")
 		assert.NotContains(t, advice, "Raise linger.ms")
 		assert.NotContains(t, advice, "weir.wal.budget")
 	}
-	assert.Contains(t, Advise(Report{Cause: ClientWindow, Window: 1}, client, Budget{}), "do not flush after each record")
+	advice := Advise(Report{Cause: ClientWindow, Window: 1}, client, Budget{})
+	assert.Contains(t, advice, "do not flush after each record")
+	assert.Contains(t, advice, "sticky.partitioning.linger.ms")
+}
+
+func TestAliasesAreAdvisedOnlyToAClientThatCanStillAskForThem(t *testing.T) {
+	for software, want := range map[string]string{
+		"librdkafka-weir-aliases 2.17.0-rdkafka-2.17.0":       "has broker aliases already",
+		"confluent-kafka-javascript 1.4.0-librdkafka-v2.11.0": "give each producer fewer partitions",
+	} {
+		client := Client{Protocol: "Kafka", Software: software, Name: "rdkafka"}
+		advice := Advise(Report{Cause: WALBudget, Window: 5}, client, Budget{PutsPerSecond: 2})
+		assert.Contains(t, advice, want)
+		assert.NotContains(t, advice, "client.software.name")
+		assert.NotContains(t, advice, "max.in.flight", "librdkafka refuses more than five with idempotence")
+	}
 }
 
 func TestAdviceGivesThePriceOfAHigherBudget(t *testing.T) {

@@ -38,6 +38,17 @@ func TestAShortTimeoutComesOnlyWithIdempotence(t *testing.T) {
 			assert.Equal(t, test.idempotent, strings.Contains(librdkafka, "\nenable.idempotence=true\n"))
 			assert.Equal(t, test.short, strings.Contains(librdkafka, "socket.timeout.ms"))
 			assert.Contains(t, files["client/"+javaFile], "\nenable.idempotence=true\n")
+			assert.NotContains(t, librdkafka, "client.software.name", "consumers need no aliases")
+			producer := files["client/"+producerFile]
+			assert.Equal(t, 1, strings.Count(producer, "\nenable.idempotence=true\n"))
+			assert.Equal(t, test.hosts != "a", strings.Contains(producer, "\nsocket.timeout.ms=5000\n"))
+			_, rest, asks := strings.Cut(producer, "\nclient.software.name=librdkafka-weir-aliases\n")
+			assert.Equal(t, strings.Contains(files["node-1/"+ConfigFile], "\nwal: object\n"), asks)
+			assert.NotContains(t, rest, "client.software.name")
+			assert.Equal(t, asks, strings.Count(producer, "\nlinger.ms=") == 1)
+			if test.size == "small" && test.resize == "" || test.resize == "small" {
+				assert.Contains(t, producer, "\nlinger.ms=500\n")
+			}
 			for name, text := range files {
 				assert.NotContains(t, text, "retention", "%s must not delete records unasked", name)
 			}
