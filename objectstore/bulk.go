@@ -16,6 +16,13 @@ func IsReplacement(body Body) bool {
 	return ok && b.Replaces()
 }
 
+// CanWait reports whether body has a method `CanWait() bool` that returns true. Nothing is held up by the put of such a
+// body, so a store may slow it down in favour of other writes. The answer can change during the put.
+func CanWait(body Body) bool {
+	b, ok := bodyAs[interface{ CanWait() bool }](body)
+	return ok && b.CanWait()
+}
+
 // bodyAs finds the first T among body and the bodies it wraps.
 func bodyAs[T any](body Body) (T, bool) {
 	found, ok := body.(T)

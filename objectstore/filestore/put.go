@@ -74,7 +74,7 @@ func (s *Store) writeTemp(sc *host.Scope, temp string, body objectstore.Body) er
 	if err != nil {
 		return err
 	}
-	err = copyBody(sc, f, body, buf)
+	err = copyBody(sc, newPacedFile(s.h, sc, f, body), body, buf)
 	if err == nil {
 		err = f.Sync()
 	}

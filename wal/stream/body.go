@@ -98,6 +98,9 @@ func (b *body) CRC32C() uint32 { return b.crc }
 // Bulk marks the body for objectstore.IsBulk.
 func (b *body) Bulk() bool { return !b.e.cfg.UseHeadroom }
 
+// CanWait is for objectstore.CanWait.
+func (b *body) CanWait() bool { return b.e.uploads.canWait() }
+
 // Open implements objectstore.Body.
 func (b *body) Open(sc *host.Scope) io.Reader {
 	b.err = nil

@@ -27,6 +27,7 @@ type pipeline struct {
 	queue     []*plan   // uncommitted, oldest first
 	bytes     int64     // of records in queue
 	running   int       // PUTs in flight
+	flushes   int       // calls of Engine.Flush in progress
 	storeFull bool      // a PUT failed for lack of space, and the oldest plan has not been stored since
 	changed   host.Cond // a PUT ended, or another plan may be ready
 

@@ -365,6 +365,8 @@ func (e *Engine) unmarked() (holes []HoleError) {
 // repeats what fails until sc ends. ErrRefused when all is done but what cannot be.
 func (e *Engine) Flush(sc *host.Scope) error {
 	target := e.log.Durable()
+	e.uploads.addFlushes(1)
+	defer e.uploads.addFlushes(-1)
 	watch := host.NewGroup(e.h, sc)
 	watch.Go("stream.flush.watch", e.uploads.watchFlush)
 	defer watch.Cancel()
