@@ -347,15 +347,20 @@ func (c *Controller) install(sc *host.Scope, s *raftpb.Snapshot, hard *raftpb.Ha
 	if err != nil {
 		return fmt.Errorf("install the leader's snapshot: %w", err)
 	}
+	if err := c.snapshots.finish(sc); err != nil {
+		return err
+	}
+	// Memory peaks with two states, so the old entries and snapshots go first. An error below ends the controller before
+	// anything is written, and its next start reads them back.
+	m := s.GetMetadata()
+	c.st.reset(m.GetIndex(), m.GetTerm(), m.GetConfState())
+	c.snapshots.latest = nil
+	c.snapshots.state = api.Part{}
+	c.weigh()
 	state, err := metadata.Restore(data)
 	if err != nil {
 		return fmt.Errorf("install the leader's snapshot: %w", err)
 	}
-	if err := c.snapshots.finish(sc); err != nil {
-		return err
-	}
-	m := s.GetMetadata()
-	c.st.reset(m.GetIndex(), m.GetTerm(), m.GetConfState())
 	if hard != nil { // it goes behind the snapshot: the term of the log is never above it
 		c.disk.hard = hardState{hard.GetTerm(), hard.GetVote(), hard.GetCommit()}
 	}

@@ -62,11 +62,7 @@ func (r *reader) roll() []member {
 	return list
 }
 
-// Raft's snapshots between members: the roll, then the state.
-func joinSnapshot(list []member, state []byte) []byte {
-	return append(appendRoll(make([]byte, 0, 64+len(state)), list), state...)
-}
-
+// splitSnapshot returns the parts of a Raft snapshot between members: the roll, then the state.
 func splitSnapshot(p []byte) ([]member, []byte, error) {
 	r := &reader{p: p}
 	list := r.roll()

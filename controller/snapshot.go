@@ -45,8 +45,8 @@ type snapshotJob struct {
 }
 
 type encodedSnapshot struct {
-	message []byte // the members, then the state; nil unless the snapshotter serves
-	state   []byte // a suffix of message, if there is one
+	message []byte // the members, then the state
+	state   []byte // a suffix of message
 	took    time.Duration
 }
 
@@ -62,11 +62,9 @@ func (s *snapshotter) start(sc *host.Scope, state *metadata.State, roll []member
 	s.job = job
 	s.h.Go(sc, "controller.encode", func(sc *host.Scope) {
 		began := s.h.Now()
-		result := encodedSnapshot{state: state.Snapshot()}
-		if s.serves {
-			result.message = joinSnapshot(roll, result.state)
-			result.state = result.message[len(result.message)-len(result.state):]
-		}
+		members := appendRoll(nil, roll)
+		message := metadata.AppendSnapshot(members, state)
+		result := encodedSnapshot{message: message, state: message[len(members):]}
 		result.took = s.h.Now().Sub(began)
 		var err error
 		if host.Buggify(s.h, "controller.encode.slow") {

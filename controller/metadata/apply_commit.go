@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -79,10 +78,10 @@ func fresh(b *broker, seq uint64) *metadatapb.Result {
 type pending struct {
 	id    ObjectID
 	wal   *wal
-	dry   bool          // judged before: nothing may take effect
-	live  []streamCount // references taken, unsorted
-	stale []checkpoint  // checkpoints that were replaced
-	shed  []*stream     // streams whose oldest ranges may no longer be needed
+	dry   bool         // judged before: nothing may take effect
+	live  []uint64     // the stream of each reference taken, unsorted
+	stale []checkpoint // checkpoints that were replaced
+	shed  []*stream    // streams whose oldest ranges may no longer be needed
 }
 
 type checkpoint struct {
@@ -152,8 +151,8 @@ func (s *State) acceptData(p *pending, st *stream, r *rng, e *metadatapb.CommitE
 		probe.Hit(probe.MetadataCommitTrimmed)
 	}
 	if data {
-		r.refs = append(r.refs, ref{from, end, e.GetMaxTimestamp(), p.id, e.GetBytes(), r.epoch})
-		p.live = append(p.live, streamCount{st.id, 1})
+		r.refs.add(ref{from, end, e.GetMaxTimestamp(), p.id, e.GetBytes(), r.epoch})
+		p.live = append(p.live, st.id)
 	}
 	if e.GetCheckpoint() {
 		p.replace(st, r, e)
@@ -180,7 +179,7 @@ func (p *pending) replace(st *stream, r *rng, e *metadatapb.CommitEntry) {
 		p.stale = append(p.stale, checkpoint{st.id, r.checkpoint})
 	}
 	r.checkpoint, r.checkpointAt, r.checkpointBytes = p.id, e.GetEnd(), e.GetCheckpointBytes()
-	p.live = append(p.live, streamCount{st.id, 1})
+	p.live = append(p.live, st.id)
 	if len(st.ranges) > 1 {
 		p.shed = append(p.shed, st)
 	}
@@ -204,13 +203,9 @@ func (s *State) settleCommit(p *pending, c *metadatapb.CommitObject, verdicts []
 			break
 		}
 	}
-	slices.SortStableFunc(p.live, func(a, b streamCount) int { return cmp.Compare(a.stream, b.stream) })
-	for _, x := range p.live {
-		if n := len(o.live); n > 0 && o.live[n-1].stream == x.stream {
-			o.live[n-1].count++
-		} else {
-			o.live = append(o.live, x)
-		}
+	slices.Sort(p.live)
+	for _, stream := range p.live {
+		o.addReference(stream)
 	}
 	s.objects[p.id] = o
 	for _, x := range p.stale {
@@ -240,18 +235,18 @@ func (s *State) unref(id ObjectID, stream uint64, ms int64) {
 	ok := o != nil && o.destroyedIndex == 0
 	i, found := 0, false
 	if ok {
-		i, found = slices.BinarySearchFunc(o.live, stream, func(x streamCount, id uint64) int {
-			return cmp.Compare(x.stream, id)
-		})
+		i = o.countAt(stream)
+		found = i < o.live.len() && o.live.at(i).stream == stream
 	}
 	invariant.Check(ok && found, invariant.ObjectReferencedExists,
 		"stream %d lets go of object %s, which does not count it", stream, id)
-	if o.live[i].count--; o.live[i].count > 0 {
+	if left := o.live.at(i).count - 1; left > 0 {
+		o.live.set(i, streamCount{stream, left})
 		return
 	}
-	o.deleteCounts(i, i+1)
-	if len(o.live) == 0 {
-		o.live, o.destroyedIndex, o.destroyedMs = nil, s.index, ms
+	o.live.remove(i, i+1)
+	if o.live.len() == 0 {
+		o.destroyedIndex, o.destroyedMs = s.index, ms
 		s.dead++
 	}
 }

@@ -43,7 +43,7 @@ func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadata
 		}
 	}
 	for _, id := range outputs {
-		if o := s.objects[id]; len(o.live) == 0 { // all of its runs were skipped or already trimmed
+		if o := s.objects[id]; o.live.len() == 0 { // all of its runs were skipped or already trimmed
 			o.destroyedIndex, o.destroyedMs = s.index, ms
 			s.dead++
 		}
@@ -136,7 +136,7 @@ func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs
 			s.objects[x.object].addReference(st.id)
 			refs, next.CleanBytes = append(refs, x), next.CleanBytes+x.bytes
 		}
-		for _, x := range r.refs {
+		for _, x := range r.refs.all() {
 			// What was trimmed from a reference is unknown. Sizes err low, so that retention.bytes never deletes early.
 			if x.start < st.logStart {
 				x.bytes = 0
@@ -152,7 +152,7 @@ func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs
 			}
 			refs = append(refs, x)
 		}
-		r.refs = refs
+		r.refs = listOf(refs...)
 	}
 	st.compaction = next
 }

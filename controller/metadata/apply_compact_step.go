@@ -1,9 +1,6 @@
 package metadata
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
@@ -57,7 +54,7 @@ func (s *State) fitsStep(st *stream, e *metadatapb.CompactedStream) bool {
 // replaceRanges carries out a step that mayCompact has allowed.
 func (s *State) replaceRanges(st *stream, e *metadatapb.CompactedStream, outputs []ObjectID, ms int64) {
 	for _, r := range st.ranges {
-		r.refs = slices.Clone(r.refs) // a Clone may share the old slice
+		r.refs.unshare() // a Clone may share the old list
 	}
 	st.dropTrimmedBytes(e.GetStep())
 	runs := st.liveRuns(e)
@@ -90,15 +87,16 @@ func (s *State) replaceRanges(st *stream, e *metadatapb.CompactedStream, outputs
 // which means unknown.
 func (st *stream) dropTrimmedBytes(step *metadatapb.CompactionStep) {
 	for _, r := range st.ranges {
-		if len(r.refs) == 0 || r.refs[0].start >= st.logStart || len(step.GetRanges()) == 0 {
+		if r.refs.len() == 0 || r.refs.at(0).start >= st.logStart || len(step.GetRanges()) == 0 {
 			continue
 		}
-		x := &r.refs[0]
+		x := r.refs.at(0)
 		x.start = st.logStart
 		x.bytes = 0
 		if step.GetLogStart() == st.logStart && step.GetFirstEnd() <= x.end {
 			x.bytes = step.GetFirstBytes()
 		}
+		r.refs.set(0, x)
 	}
 }
 
@@ -113,7 +111,7 @@ type cut struct {
 // cutAt finds an offset, below which the stream's owner has counted bytesBelow bytes.
 func (st *stream) cutAt(offset int64, bytesBelow uint64) (c cut) {
 	for _, r := range st.ranges {
-		for i, x := range r.refs {
+		for i, x := range r.refs.all() {
 			if x.end <= offset {
 				c.earlierBytes += x.bytes
 				continue
@@ -135,15 +133,13 @@ func (s *State) splitReference(st *stream, offset int64, bytesBelow uint64) {
 	if c.r == nil {
 		return
 	}
-	left, right := c.r.refs[c.i], c.r.refs[c.i]
+	left, right := c.r.refs.at(c.i), c.r.refs.at(c.i)
 	left.end = offset
 	left.bytes = c.leftBytes
 	right.start = offset
 	right.bytes -= c.leftBytes
-	c.r.refs = slices.Replace(c.r.refs, c.i, c.i+1, left, right)
-	o := s.objects[left.object]
-	i, _ := slices.BinarySearchFunc(o.live, st.id, func(x streamCount, id uint64) int { return cmp.Compare(x.stream, id) })
-	o.live[i].count++
+	c.r.refs.replace(c.i, c.i+1, left, right)
+	s.objects[left.object].raiseCount(st.id, 1)
 }
 
 // replaceReferences puts consecutive new references in the place of those that cover the same offsets.
@@ -153,26 +149,28 @@ func (s *State) replaceReferences(st *stream, refs []ref, reclaimAtOnce bool, ms
 	for _, x := range refs {
 		s.objects[x.object].addReference(st.id)
 	}
-	from := slices.IndexFunc(r.refs, func(x ref) bool { return x.end > first.start })
+	from := r.refAt(first.start)
 	to := from
-	for ; to < len(r.refs) && r.refs[to].end <= last.end; to++ {
-		id := r.refs[to].object
+	for ; to < r.refs.len() && r.refs.at(to).end <= last.end; to++ {
+		id := r.refs.at(to).object
 		s.unref(id, st.id, ms)
 		o := s.objects[id]
 		o.replaced = true
 		// The next step probably replaces more of an object that the stream continues in, so a copy would be wasted.
-		continues := to+1 < len(r.refs) && r.refs[to+1].object == id
-		worthCopying := r.refs[to].bytes >= o.payload/CompactedDeadShare && !continues
+		continues := to+1 < r.refs.len() && r.refs.at(to+1).object == id
+		worthCopying := r.refs.at(to).bytes >= o.payload/CompactedDeadShare && !continues
 		if reclaimAtOnce && o.destroyedIndex == 0 && (o.manifest || worthCopying) {
 			o.purgeIndex = s.index
 		}
 	}
 	// A reference to a manifest may name an earlier leader epoch than its first record has. Merges sort by epoch, and
 	// would put such a reference before the new ones.
-	for i := to; i < len(r.refs) && r.refs[i].epoch < last.epoch; i++ {
-		if s.objects[r.refs[i].object].manifest {
-			r.refs[i].epoch = last.epoch
+	for i := to; i < r.refs.len() && r.refs.at(i).epoch < last.epoch; i++ {
+		x := r.refs.at(i)
+		if s.objects[x.object].manifest {
+			x.epoch = last.epoch
+			r.refs.set(i, x)
 		}
 	}
-	r.refs = slices.Replace(r.refs, from, to, refs...)
+	r.refs.replace(from, to, refs...)
 }

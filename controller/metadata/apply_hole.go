@@ -152,7 +152,7 @@ func (s *State) quarantine(c *metadatapb.Quarantine) *metadatapb.Result {
 		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "stream %d epoch %d has no lost offsets on WAL %s",
 			st.id, c.GetLeaderEpoch(), w.id)
 	}
-	o.live = []streamCount{{st.id, n}}
+	o.live = listOf(streamCount{st.id, n})
 	s.objects[id] = o
 	b.spent = b.spent.add(c.GetSeq())
 	return &metadatapb.Result{}

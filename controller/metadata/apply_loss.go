@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/weirmq/weir/controller/metadata/metadatapb"
@@ -87,9 +86,9 @@ func (s *State) dropCheckpoint(st *stream, epoch int32, ms int64) {
 // cutOut replaces offsets that lie within one reference by an accepted hole. The range's end does not move, so no
 // offset is used again.
 func (s *State) cutOut(st *stream, x LostExtent, ms int64) {
-	r := st.ranges[slices.IndexFunc(st.ranges, func(r *rng) bool { return r.refAt(x.Start) < len(r.refs) })]
+	r := st.ranges[slices.IndexFunc(st.ranges, func(r *rng) bool { return r.refAt(x.Start) < r.refs.len() })]
 	i := r.refAt(x.Start)
-	whole := r.refs[i]
+	whole := r.refs.at(i)
 	var rest []ref
 	if x.Start > max(whole.start, st.logStart) {
 		rest = append(rest, whole.part(whole.start, x.Start))
@@ -97,11 +96,10 @@ func (s *State) cutOut(st *stream, x LostExtent, ms int64) {
 	if x.End < whole.end {
 		rest = append(rest, whole.part(x.End, whole.end))
 	}
-	r.refs = slices.Concat(r.refs[:i], rest, r.refs[i+1:]) // a Clone may share the old slice
-	live := s.objects[whole.object].live
-	k, _ := slices.BinarySearchFunc(live, st.id, func(x streamCount, id uint64) int { return cmp.Compare(x.stream, id) })
+	r.refs.unshare() // a Clone may share the old list
+	r.refs.replace(i, i+1, rest...)
 	// Count the remaining parts before unref, which would otherwise destroy an object that is still in use.
-	live[k].count += uint32(len(rest))
+	s.objects[whole.object].raiseCount(st.id, uint32(len(rest)))
 	s.unref(whole.object, st.id, ms)
 	st.addGap(&hole{
 		epoch: r.epoch, wal: r.wal, from: x.Start, to: x.End, why: objectLost, accepted: true, operator: x.Operator,

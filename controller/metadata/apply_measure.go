@@ -1,9 +1,6 @@
 package metadata
 
 import (
-	"slices"
-	"sort"
-
 	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
@@ -35,7 +32,8 @@ func (s *State) measureObjects(c *metadatapb.MeasureObjects) *metadatapb.Result 
 				o.purgeIndex = s.index // the object holds data of a deleted topic
 			} else if r := st.containing(e.GetLeaderEpoch()); r != nil {
 				if !unshared[r] {
-					unshared[r], r.refs = true, slices.Clone(r.refs) // a Clone may share them
+					unshared[r] = true
+					r.refs.unshare() // a Clone may share them
 				}
 				r.measure(id, e)
 			}
@@ -48,8 +46,10 @@ func (r *rng) measure(id ObjectID, e *metadatapb.CommitEntry) {
 	if r.checkpoint == id {
 		r.checkpointBytes = e.GetCheckpointBytes()
 	}
-	i := sort.Search(len(r.refs), func(i int) bool { return r.refs[i].end >= e.GetEnd() })
-	if i < len(r.refs) && r.refs[i].object == id && r.refs[i].epoch == e.GetLeaderEpoch() {
-		r.refs[i].bytes = e.GetBytes()
+	i := r.refs.search(func(x ref) bool { return x.end >= e.GetEnd() })
+	if i < r.refs.len() && r.refs.at(i).object == id && r.refs.at(i).epoch == e.GetLeaderEpoch() {
+		x := r.refs.at(i)
+		x.bytes = e.GetBytes()
+		r.refs.set(i, x)
 	}
 }

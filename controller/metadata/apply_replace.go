@@ -114,7 +114,7 @@ func (s *State) swapObjects(c *metadatapb.ReplaceObjects, ms int64) {
 			base.purgeIndex = s.index
 			base.replaced = base.replaced || o.replaced && s.level >= LevelBoundedWork
 		}
-		for _, x := range o.live {
+		for _, x := range o.live.all() {
 			affected[x.stream] = true
 		}
 		s.removeObject(id)
@@ -139,7 +139,7 @@ func (s *State) swapObjects(c *metadatapb.ReplaceObjects, ms int64) {
 		}
 	}
 	for i, o := range swap.outputs {
-		if len(o.live) == 0 {
+		if o.live.len() == 0 {
 			o.destroyedIndex, o.destroyedMs = s.index, ms
 		}
 		s.addObject(swap.outputID(i), o)
@@ -173,12 +173,13 @@ func (w *objectSwap) moveReferences(stream uint64, r *rng) {
 		r.checkpoint, out = w.outputFor(stream, r.epoch, math.MaxInt64)
 		out.addReference(stream)
 	}
-	first := slices.IndexFunc(r.refs, func(x ref) bool { return w.inputs[x.object] })
+	old := r.refs.slice()
+	first := slices.IndexFunc(old, func(x ref) bool { return w.inputs[x.object] })
 	if first < 0 {
 		return
 	}
-	refs := append(make([]ref, 0, len(r.refs)), r.refs[:first]...)
-	for _, x := range r.refs[first:] {
+	refs := old[:first] // it never overtakes the loop
+	for _, x := range old[first:] {
 		if w.inputs[x.object] {
 			x.object, out = w.outputFor(stream, x.epoch, x.start)
 			if len(refs) > 0 && refs[len(refs)-1].join(x, out.manifest) {
@@ -188,7 +189,7 @@ func (w *objectSwap) moveReferences(stream uint64, r *rng) {
 		}
 		refs = append(refs, x)
 	}
-	r.refs = refs
+	r.refs = listOf(refs...)
 }
 
 // join extends x by next if one reference can describe both. Only a reference to a manifest spans leader epochs.

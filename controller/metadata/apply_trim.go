@@ -39,15 +39,13 @@ func (s *State) raiseStart(st *stream, offset int64, ms int64) {
 			break
 		}
 		n := 0
-		for n < len(r.refs) && r.refs[n].end <= offset {
-			s.unref(r.refs[n].object, st.id, ms)
-			st.compaction.CleanBytes -= min(st.compaction.CleanBytes, r.refs[n].bytes)
+		for n < r.refs.len() && r.refs.at(n).end <= offset {
+			s.unref(r.refs.at(n).object, st.id, ms)
+			st.compaction.CleanBytes -= min(st.compaction.CleanBytes, r.refs.at(n).bytes)
 			n++
 		}
-		r.refs = slices.Clip(r.refs[n:])
-		if len(r.refs) == 0 {
-			r.refs = nil
-		}
+		r.refs.remove(0, n)
+		r.refs.clip()
 	}
 	for _, r := range st.ranges {
 		s.retire(s.wals[r.wal])

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"uuid"
@@ -12,12 +13,12 @@ import (
 // Check verifies every invariant of the package comment that one state can show and returns the first that
 // does not hold, by name. It looks at everything; it is for tests, simulation and after Restore.
 func (s *State) Check() error {
-	counts := map[ObjectID]map[uint64]uint32{}
+	counts := map[ObjectID]*countList{}
 	use := func(id ObjectID, stream uint64) {
 		if counts[id] == nil {
-			counts[id] = map[uint64]uint32{}
+			counts[id] = &countList{}
 		}
-		counts[id][stream]++
+		countReference(counts[id], stream)
 	}
 	walUse := map[uuid.UUID]*wal{}
 	for _, w := range s.sortedWals() {
@@ -153,9 +154,9 @@ func (s *State) checkRange(st *stream, r *rng, use func(ObjectID, uint64)) error
 		}
 	}
 	at := max(st.logStart, r.start)
-	for i, x := range r.refs {
+	for i, x := range r.refs.all() {
 		use(x.object, st.id)
-		if x.start >= x.end || i > 0 && x.start < r.refs[i-1].end {
+		if x.start >= x.end || i > 0 && x.start < r.refs.at(i-1).end {
 			return broken(invariant.CoveredOnce, "stream %d epoch %d has [%d, %d) in object %s twice",
 				st.id, r.epoch, x.start, x.end, x.object)
 		}
@@ -195,7 +196,7 @@ func (st *stream) skip(r *rng, at int64) int64 {
 	return at
 }
 
-func (s *State) checkObjects(counts map[ObjectID]map[uint64]uint32) error {
+func (s *State) checkObjects(counts map[ObjectID]*countList) error {
 	ids := make([]ObjectID, 0, len(s.objects))
 	dead := 0
 	for id := range s.objects {
@@ -207,9 +208,10 @@ func (s *State) checkObjects(counts map[ObjectID]map[uint64]uint32) error {
 		if o.destroyedIndex != 0 {
 			dead++
 		}
-		same := len(o.live) == len(counts[id]) && (len(o.live) == 0) == (o.destroyedIndex != 0)
-		for _, x := range o.live {
-			same = same && x.count > 0 && counts[id][x.stream] == x.count
+		counted := cmp.Or(counts[id], &countList{})
+		same := o.live.len() == counted.len() && (o.live.len() == 0) == (o.destroyedIndex != 0)
+		for i, x := range o.live.all() {
+			same = same && x == counted.at(i)
 		}
 		if !same {
 			return broken(invariant.ObjectReferencedExists, "object %s has a wrong reference count", id)

@@ -30,8 +30,8 @@ func TestCheckRejectsEachInconsistencyOfAState(t *testing.T) {
 		{"and in a hole", func(s *State) { s.streams.get(1).holes = []*hole{{from: 5, to: 6}} }},
 		{"committed 30, end 29", func(s *State) { first(s).end = 29 }},
 		{"has a checkpoint at", func(s *State) { first(s).checkpointAt++ }},
-		{"twice", func(s *State) { first(s).refs[1].start-- }},
-		{"wanted 10", func(s *State) { first(s).refs[1].start++ }},
+		{"twice", func(s *State) { moveSecondStart(first(s), -1) }},
+		{"wanted 10", func(s *State) { moveSecondStart(first(s), 1) }},
 		{"objects end at", func(s *State) { first(s).committed++ }},
 		{"wrong reference count", func(s *State) { s.objects[objectAt(0)].addReference(1) }},
 		{"wrong reference count", func(s *State) { s.objects[objectAt(0)].destroyedIndex = 1 }},
@@ -45,4 +45,10 @@ func TestCheckRejectsEachInconsistencyOfAState(t *testing.T) {
 		c.corrupt(s)
 		require.ErrorContains(t, s.Check(), c.want)
 	}
+}
+
+func moveSecondStart(r *rng, by int64) {
+	x := r.refs.at(1)
+	x.start += by
+	r.refs.set(1, x)
 }

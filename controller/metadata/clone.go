@@ -23,7 +23,7 @@ func (s *State) Clone() *State {
 	c.topics = cloneMap(s.topics, func(t *topic) {
 		t.streams = slices.Clip(t.streams) // shared: streams are only appended, and configs only replaced
 	})
-	c.objects = cloneMap(s.objects, func(o *object) { o.live = slices.Clone(o.live) })
+	c.objects = cloneMap(s.objects, func(o *object) { o.live.unshare() })
 	var ranges arena[rng]
 	var holes arena[hole]
 	var streams arena[stream]
@@ -32,7 +32,7 @@ func (s *State) Clone() *State {
 		for _, st := range page {
 			st.ranges, st.holes = ranges.clone(st.ranges), holes.clone(st.holes)
 			for _, r := range st.ranges {
-				r.refs = slices.Clip(r.refs) // shared: references are appended or replaced, never changed in place
+				r.refs.clip() // shared: references are appended or replaced, never changed in place
 			}
 		}
 		return page

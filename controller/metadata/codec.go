@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -101,25 +102,41 @@ const (
 )
 
 // Snapshot returns the whole state as bytes. The same state gives the same bytes.
-func (s *State) Snapshot() []byte {
-	const partitionBytes = 240 // about what a topic with one partition takes, after a restart
+func (s *State) Snapshot() []byte { return AppendSnapshot(nil, s) }
+
+// AppendSnapshot appends s.Snapshot() to prefix.
+func AppendSnapshot(prefix []byte, s *State) []byte {
 	p, ordinals := s.export()
 	format := snapshotFormat(p)
 	if len(s.moves) > 0 { // p lacks the streams
 		format = max(format, FormatNewest)
 	}
 	head, tail := splitAtTopics(marshal(p))
-	partitions := (len(s.topics) + s.streams.count) * partitionBytes / 2
-	b := make([]byte, snapshotHeader, snapshotHeader+len(head)+len(tail)+partitions)
+	b := slices.Grow(prefix, snapshotHeader+len(head)+len(tail)+guessPartitionBytes(s))
+	b = append(b, make([]byte, snapshotHeader)...)
 	b = append(b, head...)
 	b = appendPartitions(b, s, ordinals)
 	b = append(b, tail...)
-	body := b[snapshotHeader:]
-	copy(b, snapshotMagic)
-	binary.LittleEndian.PutUint32(b[8:], format)
-	binary.LittleEndian.PutUint32(b[12:], crc32.Checksum(body, castagnoli()))
-	binary.LittleEndian.PutUint64(b[16:], uint64(len(body)))
+	header := b[len(prefix):]
+	body := header[snapshotHeader:]
+	copy(header, snapshotMagic)
+	binary.LittleEndian.PutUint32(header[8:], format)
+	binary.LittleEndian.PutUint32(header[12:], crc32.Checksum(body, castagnoli()))
+	binary.LittleEndian.PutUint64(header[16:], uint64(len(body)))
 	return b
+}
+
+// guessPartitionBytes returns about what appendPartitions appends. A buffer that grew to that size step by step would
+// leave several times the snapshot behind as garbage.
+func guessPartitionBytes(s *State) int {
+	const partitionBytes = 240 // about what a topic with one partition takes, after a restart
+	refBytes := 0
+	for _, id := range s.sortedStreams() {
+		for _, r := range s.streams.get(id).ranges {
+			refBytes += len(r.refs.data)
+		}
+	}
+	return (len(s.topics)+s.streams.count)*partitionBytes/2 + refBytes/4*3 // deltas are shorter than the values
 }
 
 // Restore reads what Snapshot wrote and checks every invariant of it. Errors: ErrCorrupt, ErrNewer.

@@ -59,11 +59,11 @@ func (s *State) Spans(streamID uint64, to int64) (spans []Span) {
 		return nil
 	}
 	for _, r := range st.ranges {
-		for i, x := range r.refs {
+		for i, x := range r.refs.all() {
 			if x.start >= to {
 				return spans
 			}
-			if i == 0 || r.refs[i-1].end != x.start {
+			if i == 0 || r.refs.at(i-1).end != x.start {
 				spans = append(spans, Span{LeaderEpoch: x.epoch, Start: max(x.start, st.logStart)})
 			}
 			spans[len(spans)-1].End = min(x.end, to)

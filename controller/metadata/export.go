@@ -184,12 +184,13 @@ func (st *stream) exportTo(p *metadatapb.StreamState, ordinals map[ObjectID]int)
 		*x = metadatapb.RangeState{
 			LeaderEpoch: r.epoch, Wal: r.wal[:], Generation: r.generation, Start: r.start, End: r.end,
 			Committed: r.committed, Checkpoint: r.checkpoint.proto(), CheckpointAt: r.checkpointAt,
+			PackedObjects: x.GetPackedObjects()[:0],
 		}
 		if ordinals != nil {
 			r.pack(x, ordinals)
 			continue
 		}
-		for _, o := range r.refs {
+		for _, o := range r.refs.all() {
 			x.Objects = append(x.Objects, &metadatapb.ObjectRef{
 				Start: o.start, End: o.end, MaxTimestamp: o.maxTimestamp, Object: o.object.proto(),
 			})
@@ -213,7 +214,7 @@ func (o *object) export(id ObjectID, packed bool) *metadatapb.ObjectState {
 		p.Manifest, p.Replaced, p.PurgeIndex = o.manifest, o.replaced, o.purgeIndex
 		return p
 	}
-	for _, x := range o.live {
+	for _, x := range o.live.all() {
 		p.Live = append(p.Live, &metadatapb.StreamCount{Stream: x.stream, Count: x.count})
 	}
 	return p

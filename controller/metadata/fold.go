@@ -56,7 +56,7 @@ func (s *State) foldRun(st *stream, run []*rng, ms int64) {
 	probe.Hit(probe.MetadataFolded)
 	var refs []ref
 	for i, r := range run {
-		for _, x := range r.refs {
+		for _, x := range r.refs.all() {
 			// If join succeeds, it has extended the previous reference over x, so the object has one reference fewer.
 			if len(refs) > 0 && s.IsManifest(x.object) && refs[len(refs)-1].join(x, true) {
 				s.unref(x.object, st.id, ms)
@@ -72,6 +72,6 @@ func (s *State) foldRun(st *stream, run []*rng, ms int64) {
 		}
 	}
 	r, last := run[0], run[len(run)-1]
-	r.refs, r.end, r.committed, r.folded = refs, last.end, last.end, last.epoch+last.folded-r.epoch
+	r.refs, r.end, r.committed, r.folded = listOf(refs...), last.end, last.end, last.epoch+last.folded-r.epoch
 	r.checkpoint, r.checkpointAt, r.checkpointBytes = ObjectID{}, -1, 0
 }

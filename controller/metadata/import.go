@@ -212,7 +212,7 @@ func importRange(y *metadatapb.RangeState) (*rng, bool) {
 	}
 	r.wal, _ = uuidOf(y.GetWal())
 	for _, o := range y.GetObjects() {
-		r.refs = append(r.refs, ref{o.GetStart(), o.GetEnd(), o.GetMaxTimestamp(), objectIDOf(o.GetObject()), 0, r.epoch})
+		r.refs.add(ref{o.GetStart(), o.GetEnd(), o.GetMaxTimestamp(), objectIDOf(o.GetObject()), 0, r.epoch})
 	}
 	return r, r.start >= 0 && r.end >= Open && r.epoch >= 0 && (r.checkpointAt >= 0) == !r.checkpoint.IsZero()
 }
@@ -230,9 +230,9 @@ func (s *State) importObjects(p *metadatapb.Snapshot) bool {
 			o.verdicts = slices.Clone(v)
 		}
 		for _, y := range x.GetLive() {
-			o.live = append(o.live, streamCount{y.GetStream(), y.GetCount()})
+			o.live.add(streamCount{y.GetStream(), y.GetCount()})
 		}
-		if !rising(o.live, func(a, b streamCount) int { return cmp.Compare(a.stream, b.stream) }) {
+		if !rising(o.live.slice(), func(a, b streamCount) int { return cmp.Compare(a.stream, b.stream) }) {
 			return false
 		}
 		if o.destroyedIndex != 0 {

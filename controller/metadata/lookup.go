@@ -21,9 +21,9 @@ func (s *State) Covering(streamID uint64, offset int64) (c Coverage, ok bool) {
 	})
 	for ; i < len(st.ranges); i++ {
 		r := st.ranges[i]
-		j := sort.Search(len(r.refs), func(j int) bool { return r.refs[j].end > offset })
-		if j < len(r.refs) {
-			return s.coverage(r.refs[j]), true
+		j := r.refAt(offset)
+		if j < r.refs.len() {
+			return s.coverage(r.refs.at(j)), true
 		}
 	}
 	return Coverage{}, false

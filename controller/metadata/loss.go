@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"slices"
-	"sort"
 )
 
 // This file answers questions about objects that the store has lost. A root is an object that streams refer to
@@ -91,10 +90,10 @@ func (st *stream) appendReferenced(parts []LostExtent, root ObjectID, x LostExte
 	}
 	from := max(x.Start, st.logStart)
 	for _, r := range st.ranges {
-		for i := r.refAt(from); from < x.End && i < len(r.refs) && r.refs[i].start < x.End; i++ {
-			if r.refs[i].object == root {
+		for i := r.refAt(from); from < x.End && i < r.refs.len() && r.refs.at(i).start < x.End; i++ {
+			if r.refs.at(i).object == root {
 				part := x
-				part.Start, part.End = max(from, r.refs[i].start), min(x.End, r.refs[i].end)
+				part.Start, part.End = max(from, r.refs.at(i).start), min(x.End, r.refs.at(i).end)
 				parts = append(parts, part)
 			}
 		}
@@ -104,7 +103,7 @@ func (st *stream) appendReferenced(parts []LostExtent, root ObjectID, x LostExte
 
 // refAt returns the index of the first reference that ends past offset.
 func (r *rng) refAt(offset int64) int {
-	return sort.Search(len(r.refs), func(i int) bool { return r.refs[i].end > offset })
+	return r.refs.search(func(x ref) bool { return x.end > offset })
 }
 
 // superseded reports whether x is a checkpoint that a later one has made unnecessary. Its stream must still refer to x.
@@ -172,7 +171,7 @@ func (s *State) ExtentsIn(root ObjectID) (list []Extent) {
 		return nil
 	}
 	var extents []Extent
-	for _, use := range o.live {
+	for _, use := range o.live.all() {
 		var logStart int64
 		extents, logStart = s.AppendExtents(extents[:0], use.stream)
 		for _, x := range extents {

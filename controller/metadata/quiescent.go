@@ -37,8 +37,8 @@ func Quiescent(s *State, streamID uint64) (newest int64, ok bool) {
 		return 0, false
 	}
 	for _, r := range slices.Backward(st.ranges) {
-		if n := len(r.refs); n > 0 {
-			return r.refs[n-1].maxTimestamp, true
+		if n := r.refs.len(); n > 0 {
+			return r.refs.at(n - 1).maxTimestamp, true
 		}
 	}
 	return 0, true
@@ -71,7 +71,7 @@ func StoredOf(s *State, streamID uint64) Stored {
 	// A compaction or a loss may have removed the batch that firstTimestamp describes.
 	stored.Oldest = min(st.firstTimestamp, first.MaxTimestamp)
 	for _, r := range st.ranges {
-		for _, x := range r.refs {
+		for _, x := range r.refs.all() {
 			stored.Bytes += int64(x.bytes)
 			stored.Measured = stored.Measured && x.bytes > 0
 		}

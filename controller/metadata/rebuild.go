@@ -260,7 +260,7 @@ func (st *stream) withoutAbandonedEntries(pieces []Piece) []Piece {
 // dropMissing removes the references to what has been deleted, and reports whether a checkpoint was among them.
 func (b *rebuild) dropMissing(st *stream) (lostCheckpoint bool) {
 	for _, r := range st.ranges {
-		r.refs = slices.DeleteFunc(slices.Clone(r.refs), func(x ref) bool { return !b.found.Intact(x.object) })
+		r.refs = listOf(slices.DeleteFunc(r.refs.slice(), func(x ref) bool { return !b.found.Intact(x.object) })...)
 		if r.checkpointAt >= 0 && !b.found.Intact(r.checkpoint) {
 			r.checkpoint, r.checkpointAt, r.checkpointBytes, lostCheckpoint = ObjectID{}, -1, 0, true
 		}
@@ -284,8 +284,10 @@ func (st *stream) startWithHole() {
 		return
 	}
 	for _, r := range st.ranges {
-		if len(r.refs) > 0 {
-			r.refs[0].start = max(r.refs[0].start, st.logStart)
+		if r.refs.len() > 0 {
+			first := r.refs.at(0)
+			first.start = max(first.start, st.logStart)
+			r.refs.set(0, first)
 		}
 	}
 	st.logStart--
@@ -376,16 +378,16 @@ func (b *rebuild) attach(st *stream, p Piece) {
 	}
 	// The loop adds references only where the range has none. So a piece below the committed end, which is a merged copy
 	// or the child of a manifest, stands in only for missing objects.
-	i, _ := slices.BinarySearchFunc(r.refs, p.Start+1, func(x ref, at int64) int { return cmp.Compare(x.end, at) })
+	i := r.refAt(p.Start)
 	for at := p.Start; at < p.End; i++ {
 		x := ref{start: at, end: p.End, maxTimestamp: p.MaxTimestamp, object: p.Object, epoch: p.LeaderEpoch}
 		at = p.End
-		if i < len(r.refs) {
-			x.end, at = min(p.End, r.refs[i].start), r.refs[i].end
+		if i < r.refs.len() {
+			x.end, at = min(p.End, r.refs.at(i).start), r.refs.at(i).end
 		}
 		if x.end > max(x.start, st.logStart) {
 			x.bytes = uint64(float64(p.Bytes) * float64(x.end-x.start) / float64(p.End-p.Start))
-			r.refs = slices.Insert(r.refs, i, x)
+			r.refs.replace(i, i, x)
 			i++
 		}
 	}
@@ -410,7 +412,7 @@ func (b *rebuild) fillHoles(st *stream, r *rng) {
 		r.committed = r.end
 	}
 	at := max(st.logStart, r.start)
-	for _, x := range append(slices.Clip(r.refs), ref{start: r.committed}) { // the extra reference finds a gap at the end
+	for _, x := range append(r.refs.slice(), ref{start: r.committed}) { // the extra reference finds a gap at the end
 		if at < x.start {
 			st.holes = append(st.holes, st.unsettled(restoreHole(r, at, x.start))...)
 		}
@@ -441,7 +443,7 @@ func (b *rebuild) countReferences() {
 		// Deleting a manifest deletes its children. One that is not intact is therefore demoted to an ordinary object:
 		// streams now refer to its surviving children directly, or the sweep for orphaned objects removes them.
 		o := b.objects[id]
-		o.live, o.manifest = nil, o.manifest && b.found.Intact(id)
+		o.live, o.manifest = countList{}, o.manifest && b.found.Intact(id)
 	}
 	named := map[uuid.UUID]bool{}
 	for _, id := range b.sortedStreams() {
@@ -453,7 +455,7 @@ func (b *rebuild) countReferences() {
 		for _, r := range b.streams.get(id).ranges {
 			named[r.wal] = true
 			use(r.checkpoint)
-			for _, x := range r.refs {
+			for _, x := range r.refs.all() {
 				use(x.object)
 			}
 		}
@@ -462,7 +464,7 @@ func (b *rebuild) countReferences() {
 		}
 	}
 	for _, id := range ids {
-		if o := b.objects[id]; len(o.live) == 0 && o.destroyedIndex == 0 {
+		if o := b.objects[id]; o.live.len() == 0 && o.destroyedIndex == 0 {
 			o.destroyedIndex = b.index
 		}
 	}

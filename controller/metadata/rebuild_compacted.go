@@ -8,7 +8,7 @@ import "slices"
 // because its commit may have been rejected.
 func (st *stream) holds(from, to int64) bool {
 	for _, r := range st.ranges {
-		for _, x := range r.refs {
+		for _, x := range r.refs.all() {
 			if x.start <= from {
 				from = max(from, x.end)
 			}
@@ -31,7 +31,7 @@ func (b *rebuild) foldUnder(st *stream, p Piece) bool {
 		return false
 	}
 	for _, later := range run[1:] {
-		r.refs = slices.Concat(r.refs, later.refs)
+		r.refs = listOf(append(r.refs.slice(), later.refs.slice()...)...)
 	}
 	r.end, r.committed, r.folded = newest.end, newest.committed, newest.epoch+newest.folded-r.epoch
 	r.checkpoint, r.checkpointAt, r.checkpointBytes = ObjectID{}, -1, 0
@@ -49,7 +49,7 @@ func (b *rebuild) attachCompacted(st *stream, p Piece) {
 	}
 	from := max(p.Start, st.logStart)
 	var refs []ref
-	for _, x := range r.refs {
+	for _, x := range r.refs.all() {
 		if max(x.start, st.logStart) >= from && x.start < p.End {
 			x.start, x.bytes = p.End, 0
 		}
@@ -57,16 +57,18 @@ func (b *rebuild) attachCompacted(st *stream, p Piece) {
 			refs = append(refs, x)
 		}
 	}
-	r.refs = refs
+	r.refs = listOf(refs...)
 	b.attach(st, p)
 }
 
 // sortEpochs raises the leader epoch of each reference to a manifest to that of the reference before it. The later part
 // of a manifest that a compaction has cut names the epoch of the manifest's first record, and merges sort by epoch.
 func (b *rebuild) sortEpochs(r *rng) {
-	for i := 1; i < len(r.refs); i++ {
-		if x := &r.refs[i]; b.objects[x.object].manifest {
-			x.epoch = max(x.epoch, r.refs[i-1].epoch)
+	for i := 1; i < r.refs.len(); i++ {
+		x := r.refs.at(i)
+		if b.objects[x.object].manifest {
+			x.epoch = max(x.epoch, r.refs.at(i-1).epoch)
+			r.refs.set(i, x)
 		}
 	}
 }

@@ -160,7 +160,7 @@ func salvageOf(snapshot, final *State) Salvage {
 }
 
 func TestASecondRestoreWithoutACheckpointKeepsTheLogStartOffset(t *testing.T) {
-	r := &rng{start: 0, end: 9, committed: 9, checkpointAt: -1, refs: []ref{{start: 0, end: 9}}}
+	r := &rng{start: 0, end: 9, committed: 9, checkpointAt: -1, refs: listOf(ref{start: 0, end: 9})}
 	st := &stream{logStart: 5, ranges: []*rng{r}}
 	for range 2 {
 		st.startWithHole()

@@ -89,7 +89,7 @@ func (s *State) AppendExtents(dst []Extent, streamID uint64) (extents []Extent, 
 		return dst, math.MaxInt64
 	}
 	for _, r := range st.ranges {
-		for _, x := range r.refs {
+		for _, x := range r.refs.all() {
 			dst = append(dst, Extent{st.id, x.epoch, x.start, x.end, x.maxTimestamp, x.bytes, x.object})
 		}
 		if r.checkpointAt >= 0 {
@@ -101,7 +101,7 @@ func (s *State) AppendExtents(dst []Extent, streamID uint64) (extents []Extent, 
 
 func (o *object) root(id ObjectID) Root {
 	return Root{
-		ID: id, Size: o.size, CRC: o.crc, Manifest: o.manifest, Streams: len(o.live), Tier: o.tier,
+		ID: id, Size: o.size, CRC: o.crc, Manifest: o.manifest, Streams: o.live.len(), Tier: o.tier,
 		Measured: o.order > 0, Payload: o.payload, Purge: o.purgeIndex > 0, Compacted: o.replaced,
 	}
 }
@@ -109,7 +109,7 @@ func (o *object) root(id ObjectID) Root {
 // eachObject calls visit once for every reference that st holds.
 func (st *stream) eachObject(visit func(ObjectID)) {
 	for _, r := range st.ranges {
-		for _, x := range r.refs {
+		for _, x := range r.refs.all() {
 			visit(x.object)
 		}
 		if r.checkpointAt >= 0 {
@@ -139,8 +139,8 @@ func (s *State) releaseObjects(t *topic, ms int64) {
 			o.purgeIndex = s.index
 		}
 		o.release(t.streams)
-		if len(o.live) == 0 {
-			o.live, o.destroyedIndex, o.destroyedMs = nil, s.index, ms
+		if o.live.len() == 0 {
+			o.destroyedIndex, o.destroyedMs = s.index, ms
 			s.dead++
 		}
 	}
@@ -152,34 +152,43 @@ func (s *State) releaseObjects(t *topic, ms int64) {
 // release removes the references of the given streams, which are in ascending order. It visits only the part of o.live
 // between the first and the last of them.
 func (o *object) release(streams []uint64) {
-	byStream := func(x streamCount, id uint64) int { return cmp.Compare(x.stream, id) }
-	from, _ := slices.BinarySearchFunc(o.live, streams[0], byStream)
-	to, _ := slices.BinarySearchFunc(o.live, streams[len(streams)-1]+1, byStream)
-	kept := slices.DeleteFunc(o.live[from:to], func(x streamCount) bool {
+	kept := o.countAt(streams[0])
+	to := o.countAt(streams[len(streams)-1] + 1)
+	for i := kept; i < to; i++ {
+		x := o.live.at(i)
 		_, released := slices.BinarySearch(streams, x.stream)
-		return released
-	})
-	o.deleteCounts(from+len(kept), to)
+		if !released {
+			o.live.set(kept, x)
+			kept++
+		}
+	}
+	o.live.remove(kept, to)
 }
 
-// deleteCounts removes o.live[from:to]. It shifts the shorter side, so that releasing streams in either order takes
-// linear time.
-func (o *object) deleteCounts(from, to int) {
-	if from < len(o.live)-to {
-		copy(o.live[to-from:], o.live[:from])
-		o.live = o.live[to-from:]
-	} else {
-		o.live = slices.Delete(o.live, from, to)
-	}
+// countAt returns the index in o.live that a stream has, or would have.
+func (o *object) countAt(stream uint64) int {
+	return o.live.search(func(x streamCount) bool { return x.stream >= stream })
+}
+
+// raiseCount counts further references of a stream that already has one.
+func (o *object) raiseCount(stream uint64, by uint32) {
+	i := o.countAt(stream)
+	o.live.set(i, streamCount{stream, o.live.at(i).count + by})
 }
 
 // addReference counts one reference. To keep o.live sorted, callers must go through streams in ascending order.
-func (o *object) addReference(stream uint64) {
-	if n := len(o.live); n > 0 && o.live[n-1].stream == stream {
-		o.live[n-1].count++
-	} else {
-		o.live = append(o.live, streamCount{stream, 1})
+func (o *object) addReference(stream uint64) { countReference(&o.live, stream) }
+
+func countReference(counts *countList, stream uint64) {
+	last := counts.len() - 1
+	if last >= 0 {
+		x := counts.at(last)
+		if x.stream == stream {
+			counts.set(last, streamCount{stream, x.count + 1})
+			return
+		}
 	}
+	counts.add(streamCount{stream, 1})
 }
 
 // released reports whether o only awaits deletion after a merge, and has no stored response to a commit.

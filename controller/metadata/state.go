@@ -179,7 +179,7 @@ type rng struct {
 	committed    int64
 	checkpoint   ObjectID // zero: none
 	checkpointAt int64
-	refs         []ref // by start; they tile [max(logStart, start), committed) but for holes
+	refs         refList // by start; they tile [max(logStart, start), committed) but for holes
 
 	checkpointBytes uint64
 	folded          int32 // number of later leader epochs folded into this range
@@ -211,8 +211,8 @@ type object struct {
 	size     uint64
 	crc      uint32
 	entries  uint32
-	verdicts []byte        // one an entry; nil: all accepted
-	live     []streamCount // by stream; empty once destroyed
+	verdicts []byte    // one an entry; nil: all accepted
+	live     countList // by stream; empty once destroyed
 
 	destroyedIndex uint64 // 0: live
 	destroyedMs    int64

@@ -101,7 +101,7 @@ func PinnedStreams(s *State) []uint64 { return slices.Sorted(maps.Keys(s.pins)) 
 func StreamsIn(s *State, roots []Root) (ids []uint64) {
 	for _, r := range roots {
 		if o := s.objects[r.ID]; o != nil {
-			for _, use := range o.live {
+			for _, use := range o.live.all() {
 				ids = append(ids, use.stream)
 			}
 		}

@@ -360,7 +360,7 @@ func (st *stream) viewOf(r *rng) Range {
 	return Range{
 		LeaderEpoch: r.epoch, WAL: r.wal, Generation: r.generation, Start: r.start, End: r.end,
 		Committed: r.committed, Frontier: st.frontier(r),
-		Checkpoint: r.checkpoint, CheckpointAt: r.checkpointAt, Objects: len(r.refs), Folded: r.folded,
+		Checkpoint: r.checkpoint, CheckpointAt: r.checkpointAt, Objects: r.refs.len(), Folded: r.folded,
 		CheckpointLost: r.lacksCheckpoint(),
 	}
 }

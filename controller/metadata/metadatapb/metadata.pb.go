@@ -11,12 +11,11 @@
 package metadatapb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -8050,10 +8049,10 @@ type RangeState struct {
 	CheckpointAt int64                  `protobuf:"varint,8,opt,name=checkpoint_at,json=checkpointAt,proto3" json:"checkpoint_at,omitempty"`
 	Objects      []*ObjectRef           `protobuf:"bytes,9,rep,name=objects,proto3" json:"objects,omitempty"` // formats 1 and 2
 	// Format 3:
-	PackedObjects   []int64 `protobuf:"zigzag64,10,rep,packed,name=packed_objects,json=packedObjects,proto3" json:"packed_objects,omitempty"` // six numbers per reference; see docs/internals/format/metadata.md
-	CheckpointBytes uint64  `protobuf:"varint,11,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"`
-	Folded          int32   `protobuf:"varint,12,opt,name=folded,proto3" json:"folded,omitempty"`                                       // number of later leader epochs folded into the range
-	CheckpointLost  bool    `protobuf:"varint,60,opt,name=checkpoint_lost,json=checkpointLost,proto3" json:"checkpoint_lost,omitempty"` // format 6: a checkpoint of the range was given up with its object
+	PackedObjects   []byte `protobuf:"bytes,10,opt,name=packed_objects,json=packedObjects,proto3" json:"packed_objects,omitempty"` // six sint64 per reference; see docs/internals/format/metadata.md
+	CheckpointBytes uint64 `protobuf:"varint,11,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"`
+	Folded          int32  `protobuf:"varint,12,opt,name=folded,proto3" json:"folded,omitempty"`                                       // number of later leader epochs folded into the range
+	CheckpointLost  bool   `protobuf:"varint,60,opt,name=checkpoint_lost,json=checkpointLost,proto3" json:"checkpoint_lost,omitempty"` // format 6: a checkpoint of the range was given up with its object
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8151,7 +8150,7 @@ func (x *RangeState) GetObjects() []*ObjectRef {
 	return nil
 }
 
-func (x *RangeState) GetPackedObjects() []int64 {
+func (x *RangeState) GetPackedObjects() []byte {
 	if x != nil {
 		return x.PackedObjects
 	}
@@ -9682,7 +9681,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\rcheckpoint_at\x18\b \x01(\x03R\fcheckpointAt\x125\n" +
 	"\aobjects\x18\t \x03(\v2\x1b.weir.metadata.v1.ObjectRefR\aobjects\x12%\n" +
 	"\x0epacked_objects\x18\n" +
-	" \x03(\x12R\rpackedObjects\x12)\n" +
+	" \x01(\fR\rpackedObjects\x12)\n" +
 	"\x10checkpoint_bytes\x18\v \x01(\x04R\x0fcheckpointBytes\x12\x16\n" +
 	"\x06folded\x18\f \x01(\x05R\x06folded\x12'\n" +
 	"\x0fcheckpoint_lost\x18< \x01(\bR\x0echeckpointLost\"\xea\x01\n" +

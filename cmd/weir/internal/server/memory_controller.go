@@ -2,6 +2,8 @@ package server
 
 import (
 	"io/fs"
+	"os"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -31,9 +33,20 @@ func defaultControllerMemory(root fs.FS) cli.ByteSize {
 	return memoryWithin(root, procSize(root, "proc/meminfo", "MemTotal:")/3*2)
 }
 
+// limitControllerGarbage has a controller-only node collect garbage when its heap has grown by a quarter. Go would let
+// it double, and so double the peak at which the node holds two states. Their references have no pointers, and are
+// cheap to mark. GOGC overrides this.
+func limitControllerGarbage() {
+	const percent = 25
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(percent)
+	}
+}
+
 // controllerMemoryNeeded returns the --memory that a controller-only node needs for its metadata. The node's memory
 // peaks while it replaces its state by the leader's snapshot, and so holds both. The formula is a linear upper bound on
-// the measured peaks in docs/evidence/performance.md.
+// the measured peaks in docs/evidence/performance.md. It is well above them, because objects and partitions take
+// several times as much memory for each byte of the snapshot as the references of those runs do.
 func controllerMemoryNeeded(metadataBytes int64) cli.ByteSize {
 	const base, perByte = 192 << 20, 44
 	return cli.ByteSize(base + perByte*metadataBytes)

@@ -93,6 +93,9 @@ func runServer(c *serverConfig) error {
 	}
 	limitMemory(real, c.Memory)
 	releaseIdleMemory(real)
+	if c.controllerOnly() {
+		limitControllerGarbage()
+	}
 	if err := c.eachSection(func(s configSection) error { return s.provide(real, c, &cfg) }); err != nil {
 		return err
 	}
