@@ -77,3 +77,27 @@ func TestAnObjectThatCanWaitIsWrittenInSyncedSteps(t *testing.T) {
 		})
 	}
 }
+
+func TestPacedPutsThatOverlapTakeLargerSteps(t *testing.T) {
+	var largest int64
+	w := sim.New(sim.Config{Seed: 1, OnCall: func(c sim.Call) {
+		if c.Op == sim.OpWrite {
+			largest = max(largest, c.Len)
+		}
+	}})
+	require.NoError(t, w.Do(w.Machine("a"), func(h host.Host, sc *host.Scope) error {
+		s, err := openSim(h, sc)
+		if err != nil {
+			return err
+		}
+		puts := host.NewGroup(h, sc)
+		for _, key := range []string{"a", "b"} {
+			puts.Go("put", func(sc *host.Scope) error {
+				return s.Put(sc, key, &patientBody{objectstore.BytesBody(make([]byte, 8*stepBytes)), 9})
+			})
+		}
+		return puts.Wait()
+	}))
+	require.NoError(t, w.Close())
+	require.EqualValues(t, 2*stepBytes, largest)
+}

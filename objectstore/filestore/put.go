@@ -66,6 +66,8 @@ func (s *Store) writeTemp(sc *host.Scope, temp string, body objectstore.Body) er
 		return err
 	}
 	defer s.pool.give(buf)
+	s.puts.Add(1)
+	defer s.puts.Add(-1)
 	flags := host.Create | host.Exclusive
 	if body.Size() >= directSize {
 		flags |= host.Direct
@@ -74,7 +76,7 @@ func (s *Store) writeTemp(sc *host.Scope, temp string, body objectstore.Body) er
 	if err != nil {
 		return err
 	}
-	err = copyBody(sc, newPacedFile(s.h, sc, f, body), body, buf)
+	err = copyBody(sc, newPacedFile(s, sc, f, body), body, buf)
 	if err == nil {
 		err = f.Sync()
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
@@ -20,6 +21,7 @@ type Store struct {
 	lock io.Closer
 	pool bufferPool
 	room headroom
+	puts atomic.Int32 // that are writing their files
 
 	reclaim reclaimer
 
