@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/internal/host"
 )
 
 // loopRequests are the requests of one turn of a read-process-write loop, in transaction version 1 or 2.
@@ -124,39 +122,21 @@ func TestATransactionWaitsOnlyForTheWritesThatItNeeds(t *testing.T) {
 	}
 }
 
-// The coordinator confirms the second partition before that addition is durable.
+// The coordinator confirms the second partition without a record.
 func TestAReservedPartitionOutlivesItsCoordinator(t *testing.T) {
-	for steps := 0; steps < 200; steps += 1 + steps/4 {
-		r, s := newTxnCluster(t, uint64(steps)), newTxnSession("tx")
-		victim := r.beginTxn(s)
-		r.do(victim, func(c *wire) {
-			assert.Zero(t, s.end(c, 5, true))
-			assert.Equal(t, []int16{0}, s.add(c, 3, wireTopic, 0))
-		})
-		sent, acknowledged := false, false
-		r.World.Machine("producer").Boot(func(h host.Host, sc *host.Scope) {
-			c := wireOf(&testrig.Client{T: t, Host: h, Scope: sc, Addr: victim.KafkaAddr()})
-			c.Send(&kmsg.AddPartitionsToTxnRequest{
-				Version: 3, TransactionalID: s.name, ProducerID: s.id, ProducerEpoch: s.epoch,
-				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: wireTopic, Partitions: []int32{1}}},
-			})
-			sent = true
-			_, err := c.Receive()
-			acknowledged = err == nil
-		})
-		r.Until(time.Second, "the addition is sent", func() bool { return sent })
-		taken := 0
-		require.NoError(t, r.World.Run(func() bool { taken++; return taken > steps || acknowledged }))
-		r.Kill(victim)
-		r.Revive(victim)
-		next, _ := r.coordinatorOf(s, "Ongoing")
-		r.do(next, func(c *wire) { assert.Equal(t, []int32{0, 1, 2}, s.describe(c).Topics[0].Partitions) })
-		r.requireOutcome(true)
-		if acknowledged {
-			return
-		}
-	}
-	t.Fatal("the addition was never acknowledged")
+	r, s := newTxnCluster(t, 1), newTxnSession("tx")
+	victim := r.beginTxn(s)
+	r.do(victim, func(c *wire) {
+		assert.Zero(t, s.end(c, 5, true))
+		assert.Equal(t, []int16{0}, s.add(c, 3, wireTopic, 0))
+		assert.Equal(t, []int16{0}, s.add(c, 3, wireTopic, 1))
+		assert.Equal(t, []int32{0, 1}, s.describe(c).Topics[0].Partitions)
+	})
+	r.Kill(victim)
+	r.Revive(victim)
+	next, _ := r.coordinatorOf(s, "Ongoing")
+	r.do(next, func(c *wire) { assert.Equal(t, []int32{0, 1, 2}, s.describe(c).Topics[0].Partitions) })
+	r.requireOutcome(true)
 }
 
 // A new coordinator sends the previous transaction's markers again, and one of its partitions does not respond.

@@ -60,8 +60,8 @@ type logPart struct {
 
 // recordsInFlight describes the records of one id that are not durable yet.
 type recordsInFlight struct {
-	count      int
-	lastNeeded int64 // the number of the last one that is not implied, for which responses wait
+	count int
+	last  int64 // the runtime's number of the last one
 }
 
 // Restore implements replica.Machine.
@@ -157,26 +157,18 @@ func (p *logPart) update(change func()) {
 	})
 }
 
-// flush appends the machine's records and sets its timer; the mutex is held. It reports whether responses have to wait
-// for any of those records.
-func (p *logPart) flush() (wrote bool) {
+// flush appends the machine's records and sets its timer; the mutex is held. It reports whether there were records.
+func (p *logPart) flush() bool {
 	p.account.Set(p.machine.Memory())
-	for _, r := range p.machine.TakeRecords() {
-		flight := p.inFlight[r.ID]
-		flight.count++
-		number := p.Append(r.ID, 0, r.Data)
-		if r.Implied {
-			probe.Hit(probe.BrokerReservedAdded)
-		} else {
-			flight.lastNeeded, wrote = number, true
-		}
-		p.inFlight[r.ID] = flight
+	records := p.machine.TakeRecords()
+	for _, r := range records {
+		p.inFlight[r.ID] = recordsInFlight{count: p.inFlight[r.ID].count + 1, last: p.Append(r.ID, 0, r.Data)}
 	}
 	if due := p.machine.Due(); due != 0 && (p.timerAt == 0 || due.Add(timeoutSlack) < p.timerAt) {
 		p.timerAt = due.Add(timeoutSlack)
 		p.SetTimer(p.timerAt, "")
 	}
-	return wrote
+	return len(records) > 0
 }
 
 // attempt runs a request on the machine and waits until its outcome may be reported: the id's records are durable, and
@@ -220,7 +212,7 @@ func (p *logPart) ask(sc *host.Scope, id string, request func(*txn.Machine) erro
 			return
 		}
 		needsProof = !wrote // a durable record of its own proves that this broker is still the coordinator
-		p.AfterRecord(p.inFlight[id].lastNeeded, func(err error) {
+		p.AfterRecord(p.inFlight[id].last, func(err error) {
 			if err == nil {
 				p.Reply(token, struct{}{})
 			}

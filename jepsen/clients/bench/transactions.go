@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"time"
 
+	confluent "github.com/confluentinc/confluent-kafka-go/v2/kafka"
+
 	"github.com/weirmq/weir/internal/bench/loadgen"
 	"github.com/weirmq/weir/internal/bench/rig"
+	"github.com/weirmq/weir/internal/brokeralias"
 	"github.com/weirmq/weir/jepsen/clients/internal/stock"
 )
 
@@ -32,7 +35,7 @@ func (t *transactionTable) declare(b *bench, flags *flag.FlagSet) {
 	t.bench = b
 	b.declareWindow(flags, 8*time.Second)
 	flags.StringVar(&t.names, "rows", "", "the rows to measure, separated by commas; by default "+
-		"java,streams,librdkafka,franz-go")
+		"java,streams,librdkafka,aliases,franz-go")
 	flags.IntVar(&t.partitions, "partitions", 4, "the partitions of each topic")
 }
 
@@ -42,6 +45,9 @@ func (t *transactionTable) measure(ctx context.Context) error {
 		{"java", "Java", stock.JavaCopier("clients", jars, t.dir)},
 		{"streams", "Kafka Streams", stock.JavaCopier("streams", jars, t.dir)},
 		{"librdkafka", "librdkafka", stock.LibrdkafkaCopier(nil)},
+		{"aliases", "librdkafka with broker aliases", stock.LibrdkafkaCopier(confluent.ConfigMap{
+			"client.software.name": brokeralias.SoftwareName,
+		})},
 		{"franz-go", "franz-go", stock.FranzGoCopier},
 	}, func(row transactionRow) string { return row.name })
 	if err != nil {

@@ -71,7 +71,6 @@ type txnState struct {
 	live, durable txnEntry
 	queue         [txnQueued]txnEntry // the states that the records in flight lead to
 	queued        int8
-	needed        int8 // how many of them an enrollment waits for
 	awaitsMarkers bool // of live.earlier
 	decisions     [txnCount + 1]txnStatus
 	partitions    [txnPartitions]txnPartition
@@ -88,7 +87,7 @@ func transaction() *Model[txnState] {
 			{Number: "121", Name: "markers-first", Says: "an enrollment waits for the previous transaction's markers"},
 			{Number: "121", Name: "markers-in-turn", Says: "a partition gets an outstanding marker before the next one"},
 			{Number: "121", Name: "markers-resent", Says: "a new coordinator sends the previous transaction's markers again"},
-			{Number: "122", Name: "reserved-only", Says: "only the addition of a reserved partition is not waited for"},
+			{Number: "122", Name: "reserved-only", Says: "only a reserved partition is added without a record"},
 			{Number: "122", Name: "reserved-added", Says: "a new coordinator adds every reserved partition"},
 		},
 		Acts: []string{"add", "append", "decide", "persist", "mark", "complete", "failover"},
@@ -112,7 +111,7 @@ func transaction() *Model[txnState] {
 				Why: "the next marker overtakes the previous one, and ends its records"},
 			{Off: []string{"markers-resent"}, Broken: "TransactionEnds", Steps: 8,
 				Why: "the previous transaction stays open on a partition that the failed coordinator did not reach"},
-			{Off: []string{"reserved-only"}, Broken: "TransactionEnds", Steps: 3,
+			{Off: []string{"reserved-only"}, Broken: "TransactionEnds", Steps: 5,
 				Why: "a partition has records of which the next coordinator knows nothing"},
 			{Off: []string{"reserved-added"}, Broken: "TransactionEnds", Steps: 11,
 				Why: "the next coordinator ends the transaction without a partition that has its records"},
@@ -143,13 +142,10 @@ func (s *txnState) owesMarker(ordinal int8, x int) bool {
 }
 
 // write changes the live entry, and queues its record.
-func (s *txnState) write(e txnEntry, isNeeded bool) {
+func (s *txnState) write(e txnEntry) {
 	s.live = e
 	s.queue[s.queued] = e
 	s.queued++
-	if isNeeded {
-		s.needed = s.queued
-	}
 }
 
 func (s *txnState) sendMarkers(ordinal int8, partitions txnSet) {
@@ -186,7 +182,7 @@ func txnProducerSteps(s txnState, x int8, off Rules, emit func(Step, txnState)) 
 	e, to := s.live, s
 	switch {
 	case e.status == txnOpen && e.partitions[x]:
-		mayConfirm := s.needed == 0 && (!s.awaitsMarkers || off.Has(txnMarkersFirst))
+		mayConfirm := s.queued == 0 && (!s.awaitsMarkers || off.Has(txnMarkersFirst))
 		if mayConfirm && s.partitions[x].records[e.ordinal] == txnNone {
 			to.partitions[x].records[e.ordinal] = txnOpen
 			emit(Step{Act: txnAppend, A: x, B: e.ordinal}, to)
@@ -201,9 +197,11 @@ func txnProducerSteps(s txnState, x int8, off Rules, emit func(Step, txnState)) 
 		e = txnEntry{ordinal: e.ordinal + 1, status: txnOpen, earlier: e.status, reserved: e.partitions}
 		to.awaitsMarkers = e.earlier.decided()
 	}
-	isReserved := s.live.status == txnOpen && e.reserved[x]
 	e.partitions[x] = true
-	to.write(e, !isReserved && !off.Has(txnReservedOnly))
+	to.live = e
+	if s.live.status != txnOpen || !e.reserved[x] && !off.Has(txnReservedOnly) {
+		to.write(e)
+	}
 	emit(Step{Act: txnAdd, A: x, B: e.ordinal}, to)
 }
 
@@ -239,7 +237,7 @@ func txnEndSteps(s txnState, emit func(Step, txnState)) {
 	}
 	if e.status.decided() && s.hasMarkers(e.ordinal, e.partitions) {
 		to := s
-		to.write(txnEntry{ordinal: e.ordinal}, true)
+		to.write(txnEntry{ordinal: e.ordinal})
 		emit(Step{Act: txnComplete, B: e.ordinal}, to)
 	}
 	if e.status != txnOpen {
@@ -254,7 +252,7 @@ func txnEndSteps(s txnState, emit func(Step, txnState)) {
 		to := s
 		to.awaitsMarkers = false
 		e.status = outcome
-		to.write(e, true)
+		to.write(e)
 		emit(Step{Act: txnDecide, A: int8(outcome - txnCommitted), B: e.ordinal}, to)
 	}
 }
@@ -266,7 +264,6 @@ func txnPersisted(s txnState) txnState {
 	s.queue[txnQueued-1] = txnEntry{}
 	s.durable = e
 	s.queued--
-	s.needed = max(s.needed-1, 0)
 	if e.status.decided() {
 		s.decisions[e.ordinal] = e.status
 		s.sendMarkers(e.ordinal, e.partitions)
@@ -277,15 +274,13 @@ func txnPersisted(s txnState) txnState {
 // txnTakenOver starts a new coordinator from the durable entry.
 func txnTakenOver(s txnState, off Rules) txnState {
 	e := s.durable
-	s.live, s.queue, s.queued, s.needed = e, [txnQueued]txnEntry{}, 0, 0
+	s.queue, s.queued = [txnQueued]txnEntry{}, 0
 	s.failovers++
 	s.awaitsMarkers = e.status == txnOpen && e.earlier.decided() && !off.Has(txnMarkersResent)
 	if !off.Has(txnReservedAdded) {
 		e.addReserved()
 	}
-	if e != s.live {
-		s.write(e, false)
-	}
+	s.live = e
 	return s
 }
 

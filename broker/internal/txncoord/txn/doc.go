@@ -10,7 +10,7 @@
 // write. Its caller must:
 //
 //   - append the records in order;
-//   - hold each response until the records of its transactional id are durable, except for the implied ones;
+//   - hold each response until the records of its transactional id are durable;
 //   - hold each enrollment while [Machine.AwaitsMarkers];
 //   - send markers only once the Prepare record is durable, and call [Machine.Complete] when all of them are;
 //   - if a decided entry has an Earlier transaction, give each of its partitions that marker first.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/stamp"
 )
 
@@ -42,18 +43,16 @@ type Request struct {
 type Record struct {
 	ID   string
 	Data []byte
-	// Implied says that a new coordinator would make the same change, so that no response has to wait for the record.
-	Implied bool
 }
 
 // Machine coordinates the transactional ids of one partition of the transaction log.
 //
-// The package comment draws its states and lists what the caller must do. Every change goes through write, which
-// asserts that the transition is legal. In particular, a decision to commit or abort is never reversed and a producer's
+// The package comment draws its states and lists what the caller must do. Every change of state goes through write,
+// which asserts that it is legal. In particular, a decision to commit or abort is never reversed and a producer's
 // epoch never falls, so a fenced producer cannot end or extend its successor's transaction. Package txncoord calls it
 // with the mutex of the partition's runtime held.
 type Machine struct {
-	store     *Store // includes records that are not durable yet
+	store     *Store // includes records that are not durable yet, and additions of reserved partitions
 	maxBytes  int
 	records   []Record
 	deadlines map[string]host.Time // when to abort an Ongoing transaction, or to record a completion
@@ -80,7 +79,7 @@ func NewMachine(now Now, store *Store, maxBytes int) *Machine {
 		}
 		m.setDeadline(now, e.ID, e.StartMs, e.TimeoutMs)
 		if e.Earlier != nil {
-			m.resume(now, e)
+			m.resume(e)
 		}
 	}
 	return m
@@ -129,8 +128,7 @@ func (m *Machine) write(now Now, e Entry, added ...Partition) {
 	e.UpdateMs, e.Partitions = now.Wall, added
 	e.seen = 0
 	data := e.appendTo(make([]byte, 0, recordSize(len(e.ID), len(added))))
-	implied := e.Status == Ongoing && old.reserves(added)
-	m.records = append(m.records, Record{ID: e.ID, Data: data, Implied: implied})
+	m.records = append(m.records, Record{e.ID, data})
 	m.store.apply(e)
 }
 
@@ -246,6 +244,10 @@ func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err err
 		return -1, ErrTooLarge
 	case !m.hasRoomToGrow(len(added) * partitionBytes):
 		return -1, ErrFull
+	case old.Status == Ongoing && old.reserves(added):
+		probe.Hit(probe.BrokerReservedAdded)
+		m.addUnlogged(e, added)
+		return e.Ordinal, nil
 	case old.Status.Decided() && !m.hasMarkers(old):
 		m.markerWaits[e.ID] = true
 	case old.Status != Ongoing:
@@ -329,10 +331,13 @@ func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
 func (m *Machine) decide(now Now, e Entry, decision Status, producer, previous Producer) {
 	// The decision does not wait for the previous markers. Otherwise one partition that is offline would keep this
 	// transaction open on all the others.
-	e.Pipelined = m.AwaitsMarkers(e.ID)
-	if e.Pipelined {
-		m.addReserved(now, e)
+	if m.AwaitsMarkers(e.ID) {
+		m.addUnlogged(e, e.Earlier.Partitions)
 	}
+	if e.Earlier != nil { // the log lacks the reserved partitions that were added
+		m.writeAdded(now, e, m.store.Get(e.ID).Partitions)
+	}
+	e.Pipelined = m.AwaitsMarkers(e.ID)
 	e.Status, e.Producer, e.Previous = decision, producer, previous
 	m.write(now, e)
 	delete(m.deadlines, e.ID)

@@ -113,9 +113,16 @@ func (m *model) Check(t *rapid.T) {
 			m.decided[e.Ordinal] = e.Marker(0).Commit
 		}
 	}
-	require.Equal(t, m.machine.store.Snapshot(), m.log.Snapshot())
-	require.Len(t, m.log.Snapshot(), m.machine.store.size)
+	require.Equal(t, afterTakeover(t, m.machine.store), afterTakeover(t, m.log))
+	require.Len(t, m.machine.store.Snapshot(), m.machine.store.size)
 	require.Equal(t, m.owed && m.log.Get("id").Status == Ongoing, m.machine.AwaitsMarkers("id"))
+}
+
+// afterTakeover returns the state with which a new coordinator would start.
+func afterTakeover(t *rapid.T, s *Store) []byte {
+	restored, err := Restore(s.Snapshot())
+	require.NoError(t, err)
+	return NewMachine(Now{}, restored, 1<<20).store.Snapshot()
 }
 
 func TestTransactionsAreDecidedOnceForAllTheirPartitions(t *testing.T) {

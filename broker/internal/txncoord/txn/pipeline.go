@@ -8,7 +8,7 @@ import "slices"
 // a decision or completion that follows those markers.
 //
 // The partitions of the previous transaction are thereby reserved (rule 122). A new coordinator adds them all, so the
-// record that adds one of them is implied, and no response waits for it.
+// transaction can add any of them without a record, and without the wait for one.
 
 // completionDelayMs is how long the record of a completion is put off, so that the next transaction is pipelined even
 // if its producer pauses or lingers.
@@ -44,19 +44,17 @@ func (m *Machine) RecordCompletion(now Now, id string) {
 	}
 }
 
-// resume takes over an ongoing transaction that is pipelined.
-func (m *Machine) resume(now Now, e *Entry) {
+// resume takes over an ongoing transaction that is pipelined. An earlier coordinator may have confirmed any reserved
+// partition, which would keep its records open for ever if it got no marker.
+func (m *Machine) resume(e *Entry) {
 	m.markerWaits[e.ID] = true
-	m.addReserved(now, *e)
+	m.addUnlogged(*e, e.Earlier.Partitions)
 }
 
-// addReserved adds all reserved partitions. An earlier coordinator may have confirmed any of them, which would keep its
-// records open for ever if it got no marker.
-func (m *Machine) addReserved(now Now, e Entry) {
-	reserved := e.lacking(e.Earlier.Partitions)
-	if len(reserved) > 0 {
-		m.writeAdded(now, e, reserved)
-	}
+// addUnlogged adds reserved partitions to e's transaction. They are logged just before its decision.
+func (m *Machine) addUnlogged(e Entry, reserved []Partition) {
+	e.Partitions = reserved
+	m.store.apply(e)
 }
 
 // endMarkerWait lets a pipelined transaction proceed. One that this coordinator began has no deadline yet, or else a
@@ -69,8 +67,8 @@ func (m *Machine) endMarkerWait(now Now, e *Entry) {
 	}
 }
 
-// Describe returns a copy of a durable entry. It has the partitions whose records are implied, because their producer
-// may already know that they were added.
+// Describe returns a copy of a durable entry. It has the reserved partitions that were added, which the log
+// lacks.
 func (m *Machine) Describe(durable *Entry) *Entry {
 	e := *durable
 	e.Partitions = slices.Clone(e.Partitions)

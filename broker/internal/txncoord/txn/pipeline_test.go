@@ -60,25 +60,24 @@ func TestWhenATransactionIsPipelined(t *testing.T) {
 			require.Equal(t, c.pipelined, m.store.Get("id").Earlier != nil)
 			require.Equal(t, c.awaits, m.AwaitsMarkers("id"))
 			for _, record := range m.TakeRecords() {
-				require.False(t, record.Implied)
 				require.Equal(t, c.pipelined, record.Data[1] == pipelinedVersion)
 			}
 		})
 	}
 }
 
-func TestOnlyTheAdditionOfReservedPartitionsIsImplied(t *testing.T) {
+func TestOnlyTheAdditionOfReservedPartitionsIsNotLogged(t *testing.T) {
 	for _, c := range []struct {
-		added   []Partition
-		implied bool
+		added      []Partition
+		isReserved bool
 	}{{[]Partition{first}, true}, {[]Partition{first, second}, true}, {[]Partition{first, third}, false}} {
 		m := pipelinedMachine(t)
 		m.TakeRecords()
-		durable := takeOver(t, at(0), m).store.Get("id")
+		durable := new(*m.store.Get("id"))
 		durable.Partitions = []Partition{second}
 		_, err := m.Add(pipelining(0), c.added)
 		require.NoError(t, err)
-		require.Equal(t, c.implied, m.TakeRecords()[0].Implied, c.added)
+		require.Equal(t, c.isReserved, len(m.TakeRecords()) == 0, c.added)
 		require.Equal(t, []Partition{first, second}, m.Describe(durable).Partitions)
 	}
 }

@@ -2,7 +2,6 @@ package txnrestore
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,20 +37,17 @@ type modelRun struct {
 	t       *rapid.T
 	machine *txn.Machine
 	request txn.Request
-	queued  []txn.Record // implied, and not durable yet
-	markers []event      // of the last decision, until they are written
+	markers []event // of the last decision, until they are written
 }
 
-// log makes the coordinator's records durable, up to the last that is not implied, and returns that one.
+// log makes the coordinator's records durable, and returns the last.
 func (m *modelRun) log(err error) (last txn.Entry) {
 	require.NoError(m.t, err)
 	m.request.Wall++
-	m.queued = append(m.queued, m.machine.TakeRecords()...)
-	for slices.ContainsFunc(m.queued, func(r txn.Record) bool { return !r.Implied }) {
-		last, err = txn.DecodeRecord(m.queued[0].Data)
+	for _, record := range m.machine.TakeRecords() {
+		last, err = txn.DecodeRecord(record.Data)
 		require.NoError(m.t, err)
-		m.events = append(m.events, event{participant: -1, record: last, data: m.queued[0].Data})
-		m.queued = m.queued[1:]
+		m.events = append(m.events, event{participant: -1, record: last, data: record.Data})
 	}
 	return last
 }

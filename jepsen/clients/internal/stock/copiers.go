@@ -148,7 +148,8 @@ func JavaCopier(library, jars, dir string) Copier {
 		if err != nil {
 			return err
 		}
-		cmd := launch.Java(launch.SmallJVM(), jars, "error", source, library, from.Addr, from.Name, to, dir)
+		flags := append(launch.SmallJVM(), "--enable-native-access=ALL-UNNAMED")
+		cmd := launch.Java(flags, jars, "error", source, library, from.Addr, from.Name, to, dir)
 		cmd.Stderr = os.Stderr
 		process, err := launch.Start(cmd)
 		if err != nil {
