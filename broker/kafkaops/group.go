@@ -103,7 +103,8 @@ func eachGroup(count int, step func(i int)) {
 
 // finish adds what RocketMQ's clients know of a classic group, and leaves either a group or an error.
 func (d *Described) finish(ctx context.Context, client *kgo.Client) {
-	if g := d.Group; d.Err == nil && g.Type == TypeClassic {
+	g := d.Group
+	if d.Err == nil && g.Type == TypeClassic {
 		if len(g.Members) == 0 {
 			g.addRocketMQ(rocketMQGroup(ctx, client, g.Name))
 		}

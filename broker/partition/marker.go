@@ -90,8 +90,9 @@ func decodeMarker(b batch.Batch) (m markerRecord, ok bool) {
 // noCoordinator is the CoordinatorEpoch of a fence.
 const noCoordinator = -1
 
-// Fence returns the marker that must precede b, if b would open a transaction of a producer that may have expired.
-// It ends nothing, and restores the producer's ordinal, so that a duplicate of an earlier marker stays a duplicate.
+// Fence returns the marker that must precede b, if b would open a transaction of a producer that may have expired, or
+// whose last marker a loss has taken. It ends nothing, and restores the producer's ordinal, so that a duplicate of an
+// earlier marker stays a duplicate.
 func (l *Log) Fence(b batch.Batch, permit Permit) (m Marker, needed bool) {
 	m = Marker{
 		ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(), CoordinatorEpoch: noCoordinator,
@@ -99,7 +100,11 @@ func (l *Log) Fence(b batch.Batch, permit Permit) (m Marker, needed bool) {
 	}
 	t := &l.state.producers
 	p := t.get(m.ProducerID)
+	if p != nil {
+		m.CoordinatorEpoch = max(p.coordinator, noCoordinator)
+	}
+	isMarkerLost := permit.FollowsMarker && (p == nil || p.marker < m.Ordinal && p.txnFirst == noOffset)
 	mayHaveExpired := m.ProducerID <= t.expired.markedID || t.count() >= MaxProducers
 	unmarked := p == nil || p.marker < 0 && p.txnFirst == noOffset
-	return m, mayHaveExpired && permit.Granted && permit.Ordinal > 1 && unmarked
+	return m, permit.Granted && permit.Ordinal > 1 && (isMarkerLost || mayHaveExpired && unmarked)
 }

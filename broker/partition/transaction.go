@@ -27,6 +27,9 @@ type Permit struct {
 	Since   int64 // the log end offset before the coordinator was asked
 	// FromZero says that the producer begins every transaction with sequence 0, as in transaction version 2.
 	FromZero bool
+	// FollowsMarker says that the previous transaction's marker was written here, and that a new coordinator would send it
+	// again (rule 121).
+	FollowsMarker bool
 }
 
 // NeedsPermit reports whether b would open a transaction.

@@ -117,6 +117,33 @@ func TestOpeningATransaction(t *testing.T) {
 	require.ErrorIs(t, refused(txnBatch(t, 2, 0, 1), Permit{Granted: true, FromZero: true}), ErrOutOfOrderSequence)
 }
 
+// The partition has lost the transaction of ordinal 5, whose commit marker a new coordinator sends again.
+func TestAMarkerThatIsSentAgainAfterALossEndsNoLaterTransaction(t *testing.T) {
+	for _, isKnown := range []bool{false, true} {
+		l := empty(t)
+		if isKnown {
+			end(t, l, Marker{ProducerID: 1, ProducerEpoch: 1, CoordinatorEpoch: 3, Ordinal: 4})
+		}
+		b, granted := txnBatch(t, 1, 2, 0), permit(l, 6)
+		_, needed := l.Fence(b, granted)
+		require.False(t, needed, "the previous transaction may have had other partitions")
+
+		granted.FollowsMarker = true
+		_, err := l.CheckPermitted(b, granted)
+		require.ErrorIs(t, err, ErrTransactionRetry)
+		fence, needed := l.Fence(b, granted)
+		require.True(t, needed)
+		end(t, l, fence)
+		_, err = l.AppendPermitted(b, granted)
+		require.NoError(t, err)
+
+		again := Marker{ProducerID: 1, ProducerEpoch: 2, Commit: true, CoordinatorEpoch: 4, Ordinal: 5}
+		d, err := l.Append(marker(t, l, again))
+		require.NoError(t, err)
+		require.True(t, d.Duplicate)
+	}
+}
+
 func TestOpenTransactionsAreLimitedAndNeverExpire(t *testing.T) {
 	l := empty(t)
 	for id := range int64(MaxOpenTransactions) {

@@ -240,7 +240,8 @@ func (s *State) unref(id ObjectID, stream uint64, ms int64) {
 	}
 	invariant.Check(ok && found, invariant.ObjectReferencedExists,
 		"stream %d lets go of object %s, which does not count it", stream, id)
-	if left := o.live.at(i).count - 1; left > 0 {
+	left := o.live.at(i).count - 1
+	if left > 0 {
 		o.live.set(i, streamCount{stream, left})
 		return
 	}

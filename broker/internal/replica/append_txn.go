@@ -24,6 +24,7 @@ func (a *Append) Enrollment() (e Enrollment, needed bool) {
 // transaction. The log still refuses the batch if the transaction's marker reaches it first.
 func (a *Append) Permit(e Enrollment, ordinal int64) {
 	a.permit.Granted, a.permit.Ordinal, a.permit.FromZero = true, ordinal, e.Add
+	a.permit.FollowsMarker = e.FollowsMarker
 }
 
 // Detach copies the prepared batch, so that the caller may reuse its buffer before Submit.
@@ -36,9 +37,9 @@ func (a *Append) Defer() {
 	ps.skipped.note(a.part.destination(), a.data, ps.h.Now())
 }
 
-// writeFence appends the marker that must precede a batch that opens a transaction, if the partition may have expired
-// its producer (see partition.Log.Fence). If that fails, the log refuses the batch. The marker has nothing to do with
-// the fencing of brokers.
+// writeFence appends the marker that must precede a batch that opens a transaction, if the partition may have forgotten
+// its producer's last marker (see partition.Log.Fence). If that fails, the log refuses the batch. The marker has nothing
+// to do with the fencing of brokers.
 func (a *Append) writeFence(sc *host.Scope, until host.Time) {
 	p := a.part
 	p.mu.Lock()

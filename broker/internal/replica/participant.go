@@ -28,4 +28,6 @@ type Enrollment struct {
 	Partition       int32
 	// Add enrolls the partition, and begins a transaction if none is open, as transaction version 2 requires.
 	Add bool
+	// FollowsMarker is a part of the response; see partition.Permit.
+	FollowsMarker bool
 }

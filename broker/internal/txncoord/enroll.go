@@ -29,8 +29,8 @@ const (
 
 // Enroll asks a producer's coordinator, on this broker or another, and returns one error for each enrollment. A nil
 // error means that the coordinator has durably recorded or reserved the partition for the open transaction, whose
-// marker will have that ordinal.
-// A participant must not open the transaction if it has applied a marker of that ordinal or a higher one.
+// marker will have that ordinal. A participant must not open the transaction if it has applied a marker of that
+// ordinal or a higher one. Enroll sets FollowsMarker in list.
 //
 // The errors are those of package txn, replica.ErrUnknownPartition, and coordinator.ErrNotAvailable if the coordinator
 // did not respond. The first element of list gives the producer, and decides whether all partitions are added or only
@@ -60,6 +60,10 @@ func (c *Coordinator) Enroll(sc *host.Scope, until host.Time, list []replica.Enr
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i], results = results[0], results[1:]
+		}
+		list[i].FollowsMarker = errors.Is(errs[i], errReserved)
+		if list[i].FollowsMarker {
+			errs[i] = nil
 		}
 	}
 	return ordinal, errs
@@ -105,7 +109,7 @@ func (c *Coordinator) enrollAt(sc *host.Scope, broker int32, e Enrollment) (int6
 	sc, cancel := sc.Child(until)
 	defer cancel()
 	if broker == c.Member.NodeID {
-		return c.EnrollLocal(sc, e)
+		return c.enrollHere(sc, e)
 	}
 	slots := c.enrollCalls.of(broker)
 	if slots.Acquire(sc, 1) != nil {
@@ -138,7 +142,7 @@ func (c *Coordinator) serveEnroll(sc *host.Scope, _ *rpc.Peer, request []byte) (
 	if err != nil {
 		return nil, err
 	}
-	return encodeEnrolled(c.EnrollLocal(sc, e)), nil
+	return encodeEnrolled(c.enrollHere(sc, e)), nil
 }
 
 // callLimit limits this broker's enrollments in flight to each other broker to enrollCallsMax. A coordinator holds an

@@ -245,8 +245,8 @@ func (s *markerSender) skipDeleted(sc *host.Scope, batch []markerJob) []error {
 }
 
 // settle handles the outcome of one marker: it schedules a retry, or completes the transaction after its last marker.
-// It is safe for a fenced coordinator to complete it too, because that coordinator's record never becomes durable, and
-// its successor sends every marker again.
+// It is safe for a fenced coordinator to complete it too, because that coordinator neither makes a record durable nor
+// passes a check of its ownership, and its successor sends every marker again.
 func (s *markerSender) settle(j markerJob, err error) {
 	final := errors.Is(err, partition.ErrProducerEpoch) || errors.Is(err, partition.ErrCoordinatorFenced)
 	j.failures++

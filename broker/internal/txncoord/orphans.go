@@ -27,7 +27,8 @@ const (
 // orphanSweep ends the transactions that are open on this broker's partitions although no coordinator will send a
 // marker, because a loss took that marker or the coordinator's record (rule 61).
 //
-// A transaction opens only after its enrollment is durable, and completes only after its markers are. So if no
+// A transaction opens only after its partition is durably added or reserved, and completes only after its markers are
+// durable. So if no
 // coordinator has it after it was seen open, it is an orphan or has ended meanwhile, and then the sweep's marker is a
 // duplicate.
 //

@@ -2,7 +2,6 @@ package txncoord
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
@@ -111,28 +110,45 @@ type Enrollment struct {
 
 // EnrollLocal serves an enrollment as the id's coordinator. It returns the ordinal and one error for each partition.
 func (c *Coordinator) EnrollLocal(sc *host.Scope, e Enrollment) (ordinal int64, errs []error) {
-	var enrolled []bool
+	ordinal, errs = c.enrollHere(sc, e)
+	for i, err := range errs {
+		if errors.Is(err, errReserved) {
+			errs[i] = nil
+		}
+	}
+	return ordinal, errs
+}
+
+// enrollHere is EnrollLocal with the outcome errReserved.
+func (c *Coordinator) enrollHere(sc *host.Scope, e Enrollment) (ordinal int64, errs []error) {
+	var outcomes []error
 	var level metadata.Level
 	c.Member.Meta.Read(func(s *metadata.State) { level = s.Level() })
 	err := c.execute(sc, callsite.TxnEnroll, e.ID, e.Producer, func(m *txn.Machine, r txn.Request) (err error) {
+		var enrolled []bool
 		if e.Add {
 			r.MayPipeline = level >= metadata.LevelPipelining
 			ordinal, err = m.Add(r, e.Partitions)
 		} else {
 			ordinal, enrolled, err = m.Verify(r, e.Partitions)
 		}
-		return err
-	})
-	errs = slices.Repeat([]error{err}, len(e.Partitions))
-	if err != nil {
-		return -1, errs
-	}
-	for i, ok := range enrolled {
-		if !ok {
-			errs[i] = txn.ErrNotEnrolled
+		if err != nil {
+			return err
 		}
+		outcomes = make([]error, len(e.Partitions))
+		for i, x := range e.Partitions {
+			if !e.Add && !enrolled[i] {
+				outcomes[i] = txn.ErrNotEnrolled
+			} else if m.IsReserved(r.ID, x) {
+				outcomes[i] = errReserved
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return e.fail(err)
 	}
-	return ordinal, errs
+	return ordinal, outcomes
 }
 
 // Describe returns the durable state of a transactional id, or nil if it is unknown.

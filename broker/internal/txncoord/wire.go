@@ -29,11 +29,15 @@ const (
 
 var be = binary.BigEndian
 
+// errReserved is the outcome of an enrollment that has succeeded, for a partition of the previous transaction.
+var errReserved = errors.New("the partition was reserved")
+
 // outcomes are the errors that a response can carry, each as its index. Any other travels as outcomeRetry. An error
 // stands before those that it wraps.
 var outcomes = []error{
 	nil, coordinator.ErrNotAvailable, txn.ErrProducerID, txn.ErrFenced, txn.ErrNotEnrolled, txn.ErrConcurrent,
 	txn.ErrTooLarge, txn.ErrFull, partition.ErrProducerEpoch, partition.ErrCoordinatorFenced, partition.ErrTransaction,
+	errReserved,
 }
 
 const outcomeRetry = 1

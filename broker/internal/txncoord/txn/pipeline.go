@@ -23,10 +23,15 @@ func (e *Entry) reserves(partitions []Partition) bool {
 	return e.Earlier != nil && !slices.ContainsFunc(partitions, func(x Partition) bool { return !e.Earlier.Has(x) })
 }
 
+// IsReserved reports whether a partition is reserved for the transaction of an id that exists.
+func (m *Machine) IsReserved(id string, x Partition) bool {
+	return m.store.Get(id).reserves([]Partition{x})
+}
+
 // mayPipeline reports whether a request may begin a transaction of so many partitions behind a decided one.
 func (m *Machine) mayPipeline(r Request, decided *Entry, partitions int) bool {
-	return r.MayPipeline && !decided.Pipelined && !m.interrupting[r.ID] &&
-		m.hasRoomToGrow(recordSize(len(r.ID), partitions))
+	fits := len(decided.Partitions) <= MaxPartitions && m.hasRoomToGrow(recordSize(len(r.ID), partitions))
+	return r.MayPipeline && !decided.Pipelined && !m.interrupting[r.ID] && fits
 }
 
 // hasMarkers reports whether e's transaction is complete, although no record says so yet.

@@ -37,7 +37,8 @@ func Restore(p []byte) (*Store, error) {
 		s.apply(e)
 		rest = next
 	}
-	if count := binary.BigEndian.Uint32(p[len(snapshotMagic):]); int(count) != records || s.size != len(p) {
+	count := binary.BigEndian.Uint32(p[len(snapshotMagic):])
+	if int(count) != records || s.size != len(p) {
 		return nil, fmt.Errorf("%w: a snapshot of %d records holds %d", ErrCorrupt, count, records)
 	}
 	return s, nil
