@@ -124,6 +124,9 @@ func (p *Position) Resolve(
 // Time returns the position's Unix milliseconds, if it is a time.
 func (p *Position) Time() (ms int64, isTime bool) { return p.n, p.kind == fromTime }
 
+// IsStart reports whether the position is the log start offset.
+func (p *Position) IsStart() bool { return p.kind == fromStart && p.n == 0 }
+
 // Within returns the position in one log. For a time, timed is the first offset at or after it.
 func (p *Position) Within(start, end, timed int64) Range {
 	at := [...]int64{fromStart: p.n, fromEnd: end - p.n, fromTime: timed}[p.kind]

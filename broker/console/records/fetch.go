@@ -62,6 +62,7 @@ func (st step) isolation() int8 {
 func (s *scan) nextRound() (round []step) {
 	leader := func(st step) int32 { return s.topic.Partitions[st.id].Leader }
 	for _, p := range s.parts {
+		s.ruleOut(p)
 		if !p.wantsMore() {
 			continue
 		}
@@ -91,6 +92,7 @@ func (s *scan) read(ctx context.Context, round []step) error {
 	served := map[*part]bool{}
 	for _, st := range round {
 		got := fetched[st.id]
+		s.ruleOut(st.part)
 		switch {
 		case got == nil: // a quota leaves every partition out
 			st.err = err

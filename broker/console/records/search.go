@@ -152,7 +152,7 @@ type part struct {
 	low, high int64  // the offsets that are left to read
 	stable    int64  // the last stable offset
 	window    int64  // how many offsets the next backward step reads
-	rank      int64  // of its latest candidate
+	rank      int64  // of its latest candidate, or else of its first record if that is known
 	full      bool   // a record did not fit on the page, so no later one may
 	alone     bool   // it is fetched by itself, to find the batch that made a response too large
 	offered   bool   // it has offered a record to this page
@@ -271,17 +271,30 @@ func (s *scan) place(ctx context.Context, ids []int32) {
 				first = p.high
 			}
 			p.low = s.From.Within(p.low, p.high, first).At
+			if listed, isListed := timed[id]; isListed && listed.offset == p.low && !s.selective() {
+				p.rank = listed.timestamp
+			}
 		}
+	}
+	slices.SortStableFunc(s.parts, func(a, b *part) int { return cmp.Compare(a.rank, b.rank) })
+}
+
+// ruleOut marks a partition as full if even its first record is too late for the page. Otherwise a page would fetch a
+// batch of every partition, however many the topic has.
+func (s *scan) ruleOut(p *part) {
+	if !p.offered && len(s.best) == s.Limit && p.rank >= s.best[s.Limit-1].rank {
+		p.full = true
 	}
 }
 
-// timedOffsets looks up From's time in the partitions that the cursor does not place.
+// timedOffsets looks up the first record from From on, in the partitions that the cursor does not place. It does so for
+// a time, and for the start of a search that ruleOut can shorten.
 func (s *scan) timedOffsets(ctx context.Context, ids []int32, resumed map[int32]place) map[int32]listedOffset {
 	if s.backward() {
 		return nil
 	}
 	ms, isTime := s.From.Time()
-	if !isTime {
+	if !isTime && (!s.From.IsStart() || s.selective() || len(ids) <= s.Limit) {
 		return nil
 	}
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {

@@ -73,8 +73,8 @@ func (t *Topic) Bounds(ctx context.Context, partitions []int32) map[int32]Bounds
 }
 
 type listedOffset struct {
-	offset int64
-	err    error
+	offset, timestamp int64
+	err               error
 }
 
 // listOffsets has a result for each partition. Unlike kadm, it asks only for those.
@@ -103,7 +103,7 @@ func (t *Topic) listOffsets(
 		}
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
-				listed[p.Partition] = listedOffset{p.Offset, kerr.ErrorForCode(p.ErrorCode)}
+				listed[p.Partition] = listedOffset{p.Offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode)}
 			}
 		}
 	}

@@ -76,6 +76,8 @@ func TestPagesListEveryRecordOnceInOrder(t *testing.T) {
 	newest := slices.Clone(all)
 	slices.Reverse(newest)
 	assert.Equal(t, all, values(b.readAll("records?topic=t&from=start&limit=97")))
+	assert.LessOrEqual(t, ask[records.Page](b, "records?topic=t&from=start&limit=3", object{}).Scanned, int64(12),
+		"a page reads only the partitions whose first records can be on it")
 	assert.Equal(t, newest, values(b.readAll("records?topic=t&limit=97")))
 	assert.Equal(t, keyed, values(b.readAll("records?topic=t&from=start&limit=3&key=k7")))
 	assert.ElementsMatch(t, keyed, values(b.readAll("records?topic=t&keyHex=6b+37")))
