@@ -101,9 +101,8 @@ func (f *Forwarder) PublishAndWait(
 // first batch could pass for a duplicate. So the publisher moves on to a new epoch whenever it drops an idle outbox, or
 // an outbox gives up the current epoch. Any task may call enqueue.
 type publisher struct {
-	f        *Forwarder
-	ids      session.ProducerIDs
-	builders sync.Pool // of *batch.Builder
+	f   *Forwarder
+	ids session.ProducerIDs
 
 	mu       host.Mutex // guards the fields below, and those of every outbox
 	outboxes map[Partition]*outbox
@@ -250,12 +249,15 @@ func (p *publisher) adopt(o *outbox, fresh producer) bool {
 	return o.producer.valid
 }
 
+// builders holds *batch.Builder. As a field it would keep a stopped broker alive.
+var builders sync.Pool
+
 func (p *publisher) encode(o *outbox, entries []entry) ([]byte, error) {
-	w, pooled := p.builders.Get().(*batch.Builder)
+	w, pooled := builders.Get().(*batch.Builder)
 	if !pooled {
 		w = &batch.Builder{}
 	}
-	defer p.builders.Put(w)
+	defer builders.Put(w)
 	w.Start(batch.Options{ProducerID: o.producer.id, ProducerEpoch: o.producer.epoch, BaseSequence: o.sequence})
 	now := p.f.h.Wall().UnixMilli()
 	for _, e := range entries {

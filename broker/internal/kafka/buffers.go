@@ -25,21 +25,25 @@ type (
 	outBuffer [outBytes]byte
 )
 
+// pools belong to the process. The runtime keeps a pool, and whatever contains it, alive for two garbage collections.
+// As fields they would keep whole simulated worlds, and the heap of a long test would grow with each collection.
+var pools struct {
+	classes [28]sync.Pool // class i holds *[]byte of 1<<i bytes
+	lents   sync.Pool     // of *lent
+	outs    sync.Pool     // of *outBuffer
+	calls   sync.Pool     // of *ownCall
+}
+
 // buffers recycles request bodies by power-of-two size, so that an idle connection keeps none. Content
 // does not matter: a buffer is overwritten whole before it is read.
 type buffers struct {
-	classes [28]sync.Pool // class i holds *[]byte of 1<<i bytes
-
 	// Few requests above hugeBytes are admitted at a time (0 = no such size). Only one buffer is kept for them:
 	// the pools would keep several, each up to twice the size needed.
 	hugeBytes int
 	huge      atomic.Pointer[[]byte]
 
-	lents  sync.Pool // of *lent
 	inLoan atomic.Int64
 	memory clientmem.Share // of those in loan
-	outs   sync.Pool       // of *outBuffer
-	calls  sync.Pool       // of *ownCall
 }
 
 // ownCall is a Produce request's call with the request in it.
@@ -50,7 +54,7 @@ type ownCall struct {
 
 // produceCall returns an empty call for a Produce request.
 func (p *buffers) produceCall() *call {
-	own, ok := p.calls.Get().(*ownCall)
+	own, ok := pools.calls.Get().(*ownCall)
 	if !ok {
 		own = &ownCall{}
 	}
@@ -64,7 +68,7 @@ func (p *buffers) callBack(c *call) {
 		clear(own.req.Topics)
 		own.req.Topics = own.req.Topics[:0]
 		own.call = call{}
-		p.calls.Put(own)
+		pools.calls.Put(own)
 	}
 }
 
@@ -75,7 +79,7 @@ func (p *buffers) lend() *lent {
 		return nil
 	}
 	p.memory.Add(lentBytes)
-	if b, ok := p.lents.Get().(*lent); ok {
+	if b, ok := pools.lents.Get().(*lent); ok {
 		return b
 	}
 	return new(lent)
@@ -85,18 +89,18 @@ func (p *buffers) lend() *lent {
 func (p *buffers) giveBack(b *lent) {
 	p.inLoan.Add(-1)
 	p.memory.Add(-lentBytes)
-	p.lents.Put(b)
+	pools.lents.Put(b)
 }
 
 // out returns a buffer for answers, outBack takes it back.
 func (p *buffers) out() *outBuffer {
-	if b, ok := p.outs.Get().(*outBuffer); ok {
+	if b, ok := pools.outs.Get().(*outBuffer); ok {
 		return b
 	}
 	return new(outBuffer)
 }
 
-func (p *buffers) outBack(b *outBuffer) { p.outs.Put(b) }
+func (p *buffers) outBack(b *outBuffer) { pools.outs.Put(b) }
 
 // get returns n bytes with arbitrary content.
 func (p *buffers) get(n int) []byte {
@@ -107,7 +111,7 @@ func (p *buffers) get(n int) []byte {
 		return make([]byte, n, n+n/8)
 	}
 	class := bits.Len(uint(n - 1))
-	if v, ok := p.classes[class].Get().(*[]byte); ok {
+	if v, ok := pools.classes[class].Get().(*[]byte); ok {
 		return (*v)[:n]
 	}
 	return make([]byte, n, 1<<class)
@@ -122,7 +126,7 @@ func (p *buffers) put(b []byte) {
 	class := bits.Len(uint(cap(b) - 1))
 	if cap(b) == 1<<class {
 		b = b[:cap(b)]
-		p.classes[class].Put(&b)
+		pools.classes[class].Put(&b)
 	}
 }
 

@@ -110,7 +110,7 @@ func (s *sender) stop() (intact bool) {
 }
 
 func (s *sender) run() {
-	c, buffers := s.c, &s.c.s.buffers
+	c, buffers := s.c, s.c.s.buffers
 	for s.awaitWork() {
 		buffer := buffers.Get().(*[]byte)
 		w := write{packets: (*buffer)[:0]}

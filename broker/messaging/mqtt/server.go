@@ -85,7 +85,7 @@ type Server struct {
 	state          clientmem.Share // subscriptions, topic aliases and retained messages
 	deliveries     deliveryMemory
 	backlog        host.Semaphore
-	buffers        sync.Pool // of *[]byte, for writing
+	buffers        *sync.Pool // of *[]byte, for writing; by value it would keep a stopped broker alive
 	warnings       stats.LogLimiter
 	lastConn       atomic.Uint64
 	retainedStores atomic.Int64 // that follow their log
@@ -105,7 +105,7 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 		warnings: stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
 	}
 	s.deliveries.share = deps.ClientMemory.Share(clientmem.Deliveries, deliveryBytesMax)
-	s.buffers.New = func() any { return new([]byte) }
+	s.buffers = &sync.Pool{New: func() any { return new([]byte) }}
 	s.mu.Init(s.h)
 	s.backlog.Init(s.h, backlogReadsMax)
 	s.logs.init(s)
