@@ -12,18 +12,20 @@ import (
 	"github.com/weirmq/weir/internal/host"
 )
 
-// TestTransactionsEndAfterAnAcceptedLoss loses the end of a partition on which a transaction is open.
-func TestTransactionsEndAfterAnAcceptedLoss(t *testing.T) {
+// lostEnd is what a producer does around the loss of a partition's end.
+type lostEnd struct {
+	name          string
+	before, after func(*wire, *txnWriter) // the loss
+	want          []string
+	moreMarkers   int
+}
+
+func lostEnds() []lostEnd {
 	complete := func(c *wire, w *txnWriter, commit bool) {
 		w.end(c, commit)
 		c.Idle(2 * time.Second) // until the coordinator has recorded that the marker is written
 	}
-	for _, x := range []struct {
-		name          string
-		before, after func(*wire, *txnWriter) // the loss
-		want          []string
-		moreMarkers   int
-	}{
+	return []lostEnd{
 		{
 			name:   "the commit marker is lost",
 			before: func(c *wire, w *txnWriter) { complete(c, w, true) }, want: []string{"first"},
@@ -46,7 +48,12 @@ func TestTransactionsEndAfterAnAcceptedLoss(t *testing.T) {
 			},
 			after: func(c *wire, w *txnWriter) { w.end(c, true) }, moreMarkers: 1,
 		},
-	} {
+	}
+}
+
+// TestTransactionsEndAfterAnAcceptedLoss loses the end of a partition on which a transaction is open.
+func TestTransactionsEndAfterAnAcceptedLoss(t *testing.T) {
+	for _, x := range lostEnds() {
 		t.Run(x.name, func(t *testing.T) {
 			r, w := newCluster(t, 1), &txnWriter{}
 			dead := r.Broker(1)

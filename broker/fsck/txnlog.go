@@ -41,7 +41,8 @@ func decodeTxnRecord(p []byte) (id []byte, size int, err error) {
 }
 
 func isTxnVersionOf(version, status byte) bool {
-	return version == 1 && status <= txnDead || version == txnPipelined && status >= txnOngoing && status <= txnPrepareAbort
+	isOpen := status >= txnOngoing && status <= txnPrepareAbort
+	return version == 1 && status <= txnDead || version == txnPipelined && isOpen
 }
 
 // decodeTxnEntry checks an entry of the transaction log, which holds one record.

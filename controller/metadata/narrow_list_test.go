@@ -42,7 +42,7 @@ func TestANarrowListBehavesLikeASlice(t *testing.T) {
 			},
 			"set": func(t *rapid.T) {
 				if len(want) == 0 {
-					t.Skip()
+					return
 				}
 				i := rapid.IntRange(0, len(want)-1).Draw(t, "index")
 				want[i] = refs.Draw(t, "ref")

@@ -5,7 +5,7 @@ var (
 	BrokerEnrollmentsOverlapped = define("broker.two produce requests waited for the transaction coordinator together")
 	BrokerTxnPipelined          = define("broker.a transaction began before the previous one's markers were written")
 	BrokerReservedAdded         = define("broker.a reserved partition joined a transaction without a record")
-	BrokerMarkersChained        = define("broker.a transaction was decided while the previous one's markers were outstanding")
+	BrokerMarkersChained        = define("broker.a transaction was decided before the previous one's markers")
 
 	BrokerDuplicateWaits    = define("broker.a duplicate waited for its original")
 	BrokerDuplicateLost     = define("broker.a duplicate lost its original's outcome")

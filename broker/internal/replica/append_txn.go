@@ -38,8 +38,8 @@ func (a *Append) Defer() {
 }
 
 // writeFence appends the marker that must precede a batch that opens a transaction, if the partition may have forgotten
-// its producer's last marker (see partition.Log.Fence). If that fails, the log refuses the batch. The marker has nothing
-// to do with the fencing of brokers.
+// its producer's last marker (see partition.Log.Fence). If that fails, the log refuses the batch. The marker has
+// nothing to do with the fencing of brokers.
 func (a *Append) writeFence(sc *host.Scope, until host.Time) {
 	p := a.part
 	p.mu.Lock()

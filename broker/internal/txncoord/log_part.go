@@ -173,8 +173,8 @@ func (p *logPart) flush() bool {
 
 // attempt runs a request on the machine and waits until its outcome may be reported: the id's records are durable, and
 // no other coordinator has taken over (rules 28 and 29). If the request has to wait for the previous transaction, it
-// also returns a gate, which opens when that has completed, or with an error when the partition has stopped. The outcome
-// is then txn.ErrConcurrent, or nil for an enrollment that needs no repeat.
+// also returns a gate, which opens when that has completed, or with an error when the partition has stopped. The
+// outcome is then txn.ErrConcurrent, or nil for an enrollment that needs no repeat.
 func (p *logPart) attempt(
 	sc *host.Scope, site callsite.Site, id string, request func(*txn.Machine) error,
 ) (*supervisor.Gate, error) {

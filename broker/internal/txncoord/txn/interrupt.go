@@ -58,7 +58,7 @@ func (m *Machine) outlived(e *Entry, p Producer) bool {
 	case e.interrupted():
 		return p.ID > e.Producer.ID || p.ID == e.Producer.ID && p.Epoch >= e.Previous.Epoch
 	}
-	isIdle := !e.Status.open() || m.hasMarkers(e)
+	isIdle := !m.current(e).Status.open()
 	return p.ID < m.Losses.StaleBelow && p.ID == e.Producer.ID && p.Epoch > e.Producer.Epoch && isIdle
 }
 
@@ -106,10 +106,8 @@ func (m *Machine) Fates(list []OpenOn) []Fate {
 		asked[open.ProducerID] = append(asked[open.ProducerID], i)
 	}
 	fates := make([]Fate, len(list))
-	for _, e := range m.store.entries { // a producer id has one entry, so the order does not matter
-		if m.hasMarkers(e) {
-			e = new(e.Completed())
-		}
+	for _, stored := range m.store.entries { // a producer id has one entry, so the order does not matter
+		e := m.current(stored)
 		for _, i := range asked[e.Producer.ID] {
 			x := list[i].Partition
 			if e.Status.open() && e.Has(x) || m.AwaitsMarkers(e.ID) && e.Earlier.Has(x) {

@@ -40,6 +40,14 @@ func (m *Machine) hasMarkers(e *Entry) bool {
 	return isDue && e.Status.Decided()
 }
 
+// current returns e as if no record of a completion were put off.
+func (m *Machine) current(e *Entry) *Entry {
+	if m.hasMarkers(e) {
+		return new(e.Completed())
+	}
+	return e
+}
+
 // RecordCompletion writes the record that Complete has put off, if there is one.
 func (m *Machine) RecordCompletion(now Now, id string) {
 	e := m.store.Get(id)

@@ -36,9 +36,9 @@ func defaultControllerMemory(root fs.FS) cli.ByteSize {
 // limitControllerGarbage has a controller-only node collect garbage when its heap has grown by a quarter. Go would let
 // it double, and so double the peak at which the node holds two states. Their references have no pointers, and are
 // cheap to mark. GOGC overrides this.
-func limitControllerGarbage() {
+func limitControllerGarbage(c *serverConfig) {
 	const percent = 25
-	if os.Getenv("GOGC") == "" {
+	if c.controllerOnly() && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(percent)
 	}
 }

@@ -93,9 +93,7 @@ func runServer(c *serverConfig) error {
 	}
 	limitMemory(real, c.Memory)
 	releaseIdleMemory(real)
-	if c.controllerOnly() {
-		limitControllerGarbage()
-	}
+	limitControllerGarbage(c)
 	if err := c.eachSection(func(s configSection) error { return s.provide(real, c, &cfg) }); err != nil {
 		return err
 	}
