@@ -69,7 +69,7 @@ func TestAWalkBeginsAtTheTrimOfAfterTheFence(t *testing.T) {
 			c.Must(err)
 			c.Expect(got.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0, "batch %d is acknowledged", i)
 			if i < n-1 {
-				c.Must(c.Host.Sleep(c.Scope, 2*uploads))
+				c.Must(c.Host.Sleep(c.Scope, 3*uploads))
 			}
 		}
 	})

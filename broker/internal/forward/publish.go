@@ -101,8 +101,9 @@ func (f *Forwarder) PublishAndWait(
 // first batch could pass for a duplicate. So the publisher moves on to a new epoch whenever it drops an idle outbox, or
 // an outbox gives up the current epoch. Any task may call enqueue.
 type publisher struct {
-	f   *Forwarder
-	ids session.ProducerIDs
+	f        *Forwarder
+	ids      session.ProducerIDs
+	builders *sync.Pool // of *batch.Builder; by value it would keep a stopped broker alive
 
 	mu       host.Mutex // guards the fields below, and those of every outbox
 	outboxes map[Partition]*outbox
@@ -150,6 +151,7 @@ func isRefusal(err error) bool {
 
 func (p *publisher) init(f *Forwarder) {
 	p.f, p.outboxes = f, map[Partition]*outbox{}
+	p.builders = &sync.Pool{}
 	p.ids.Init(f.deps.Member)
 	p.mu.Init(f.h)
 }
@@ -249,15 +251,12 @@ func (p *publisher) adopt(o *outbox, fresh producer) bool {
 	return o.producer.valid
 }
 
-// builders holds *batch.Builder. As a field it would keep a stopped broker alive.
-var builders sync.Pool
-
 func (p *publisher) encode(o *outbox, entries []entry) ([]byte, error) {
-	w, pooled := builders.Get().(*batch.Builder)
+	w, pooled := p.builders.Get().(*batch.Builder)
 	if !pooled {
 		w = &batch.Builder{}
 	}
-	defer builders.Put(w)
+	defer p.builders.Put(w)
 	w.Start(batch.Options{ProducerID: o.producer.id, ProducerEpoch: o.producer.epoch, BaseSequence: o.sequence})
 	now := p.f.h.Wall().UnixMilli()
 	for _, e := range entries {

@@ -25,9 +25,9 @@ type (
 	outBuffer [outBytes]byte
 )
 
-// pools belong to the process. The runtime keeps a pool, and whatever contains it, alive for two garbage collections.
-// As fields they would keep whole simulated worlds, and the heap of a long test would grow with each collection.
-var pools struct {
+// pools are allocated apart from the server. The runtime keeps a pool, and whatever contains it, alive for two
+// garbage collections. That would be a whole simulated world, and the heap of a long test would grow with each one.
+type pools struct {
 	classes [28]sync.Pool // class i holds *[]byte of 1<<i bytes
 	lents   sync.Pool     // of *lent
 	outs    sync.Pool     // of *outBuffer
@@ -37,6 +37,8 @@ var pools struct {
 // buffers recycles request bodies by power-of-two size, so that an idle connection keeps none. Content
 // does not matter: a buffer is overwritten whole before it is read.
 type buffers struct {
+	*pools
+
 	// Few requests above hugeBytes are admitted at a time (0 = no such size). Only one buffer is kept for them:
 	// the pools would keep several, each up to twice the size needed.
 	hugeBytes int
@@ -54,7 +56,7 @@ type ownCall struct {
 
 // produceCall returns an empty call for a Produce request.
 func (p *buffers) produceCall() *call {
-	own, ok := pools.calls.Get().(*ownCall)
+	own, ok := p.calls.Get().(*ownCall)
 	if !ok {
 		own = &ownCall{}
 	}
@@ -68,7 +70,7 @@ func (p *buffers) callBack(c *call) {
 		clear(own.req.Topics)
 		own.req.Topics = own.req.Topics[:0]
 		own.call = call{}
-		pools.calls.Put(own)
+		p.calls.Put(own)
 	}
 }
 
@@ -79,7 +81,7 @@ func (p *buffers) lend() *lent {
 		return nil
 	}
 	p.memory.Add(lentBytes)
-	if b, ok := pools.lents.Get().(*lent); ok {
+	if b, ok := p.lents.Get().(*lent); ok {
 		return b
 	}
 	return new(lent)
@@ -89,18 +91,18 @@ func (p *buffers) lend() *lent {
 func (p *buffers) giveBack(b *lent) {
 	p.inLoan.Add(-1)
 	p.memory.Add(-lentBytes)
-	pools.lents.Put(b)
+	p.lents.Put(b)
 }
 
 // out returns a buffer for answers, outBack takes it back.
 func (p *buffers) out() *outBuffer {
-	if b, ok := pools.outs.Get().(*outBuffer); ok {
+	if b, ok := p.outs.Get().(*outBuffer); ok {
 		return b
 	}
 	return new(outBuffer)
 }
 
-func (p *buffers) outBack(b *outBuffer) { pools.outs.Put(b) }
+func (p *buffers) outBack(b *outBuffer) { p.outs.Put(b) }
 
 // get returns n bytes with arbitrary content.
 func (p *buffers) get(n int) []byte {
@@ -111,7 +113,7 @@ func (p *buffers) get(n int) []byte {
 		return make([]byte, n, n+n/8)
 	}
 	class := bits.Len(uint(n - 1))
-	if v, ok := pools.classes[class].Get().(*[]byte); ok {
+	if v, ok := p.classes[class].Get().(*[]byte); ok {
 		return (*v)[:n]
 	}
 	return make([]byte, n, 1<<class)
@@ -126,7 +128,7 @@ func (p *buffers) put(b []byte) {
 	class := bits.Len(uint(cap(b) - 1))
 	if cap(b) == 1<<class {
 		b = b[:cap(b)]
-		pools.classes[class].Put(&b)
+		p.classes[class].Put(&b)
 	}
 }
 

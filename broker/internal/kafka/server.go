@@ -92,6 +92,7 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 	s.quotaWaits.Init(h, memory/4)
 	s.overdueHolds.Init(h, memory/4)
 	s.overdueConns.Init(h, overdueConnsMax)
+	s.buffers.pools = &pools{}
 	s.buffers.hugeBytes = int(memory / 4)
 	s.copies.most = max(memory/4, copiedBytesMax)
 	s.buffers.memory = cfg.ClientMemory.Share(clientmem.ReadBuffers, memory/4)

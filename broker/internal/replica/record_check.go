@@ -57,13 +57,11 @@ func (e *RecordErrors) add(index int32, err error) {
 // highly compressed batches cannot exhaust the heap. A scan releases the small reservation before it asks for a large
 // one, so two scans never wait for each other's memory.
 type recordChecker struct {
-	h      host.Host
-	memory host.Semaphore
-	window int // the largest that fits in memory
+	h        host.Host
+	memory   host.Semaphore
+	window   int        // the largest that fits in memory
+	scanners *sync.Pool // of *batch.Scanner with pooledWindow; by value it would keep a stopped broker alive
 }
-
-// scanners holds *batch.Scanner with pooledWindow. As a field it would keep a stopped broker alive.
-var scanners sync.Pool
 
 // SetDecompressionMemory sets how many bytes the validation of compressed batches may use at a time. It must be called
 // once, before the first append.
@@ -73,6 +71,7 @@ func (c *recordChecker) init(h host.Host, bytes int64) {
 	bytes = max(bytes, pooledScannerBytes)
 	c.h, c.window = h, int(min(bytes, maxWindow))
 	c.memory.Init(h, bytes)
+	c.scanners = &sync.Pool{}
 }
 
 // check validates b against the format and the topic's settings, and returns its largest timestamp. A *RecordErrors
@@ -134,12 +133,12 @@ func (c *recordChecker) scan(
 	if err := c.reserve(sc, until, pooledScannerBytes); err != nil {
 		return batch.Summary{}, err
 	}
-	scanner, ok := scanners.Get().(*batch.Scanner)
+	scanner, ok := c.scanners.Get().(*batch.Scanner)
 	if !ok {
 		scanner = batch.NewScanner(pooledWindow)
 	}
 	summary, err := scanner.Scan(b, limit, visit)
-	scanners.Put(scanner)
+	c.scanners.Put(scanner)
 	c.memory.Release(pooledScannerBytes)
 	if !errors.Is(err, batch.ErrWindow) {
 		return summary, err

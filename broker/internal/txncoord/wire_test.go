@@ -26,7 +26,7 @@ func TestMessageLayouts(t *testing.T) {
 	const target, producer = "aa0000000000000000000000000000bb" + "00000003", "0000000000000001" + "0002" + "01"
 	require.Equal(t, producer+"0002"+"6964"+target, hex.EncodeToString(encodeEnrollment(sampleEnrollment)))
 	require.Equal(t, target+producer+"00000004"+"0000000000000005", hex.EncodeToString(sampleWrite.appendTo(nil)))
-	require.Equal(t, "0000000000000005"+"000102030405060708090a", hex.EncodeToString(encodeEnrolled(5, outcomes)))
+	require.Equal(t, "0000000000000005"+"000102030405060708090a0b", hex.EncodeToString(encodeEnrolled(5, outcomes)))
 	require.LessOrEqual(t, enrollRequestMax, rpc.Urgent.PayloadMax())
 
 	e, err := decodeEnrollment(encodeEnrollment(sampleEnrollment))

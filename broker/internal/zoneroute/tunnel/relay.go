@@ -48,7 +48,7 @@ var errChecksum = errors.New("the checksum does not match")
 type relay struct {
 	m       *Mux
 	store   *hedge.Store
-	buffers bufferPool
+	buffers *bufferPool // by value it would keep a stopped broker alive
 
 	open      []*peerRange // the next object
 	openWire  int64        // what the network carries for it; only a simulation scales its bytes
@@ -73,6 +73,7 @@ type peerRange struct {
 
 func (r *relay) init(m *Mux) {
 	r.m = m
+	r.buffers = &bufferPool{}
 	r.store = hedge.New(m.h, countedStore{m.cfg.Store, m.cfg.Counters})
 	r.opened.Init(m.h, &m.mu)
 }
