@@ -115,3 +115,24 @@ func TestHideEmpty(t *testing.T) {
 		require.Zero(t, read.Bytes, name)
 	}
 }
+
+func TestAMarkerThatExceedsTheLimitIsLeftToTheNextFetch(t *testing.T) {
+	marker := stream.Chunk{Count: 1, Data: gapMarker(batch.Empty(0, 0))}
+	records := stream.Chunk{Count: 1, Data: batch.Empty(0, 0)}
+	both := len(records.Data) + len(marker.Data)
+	for _, c := range []struct {
+		chunks         []stream.Chunk
+		maxBytes, kept int
+	}{
+		{[]stream.Chunk{records, marker}, both, 2},
+		{[]stream.Chunk{records, marker}, both - 1, 1},
+		{[]stream.Chunk{marker}, 1, 1},
+	} {
+		read := &stream.Read{Chunks: c.chunks}
+		for _, ch := range c.chunks {
+			read.Bytes += len(ch.Data)
+		}
+		dropExcessMarker(read, c.maxBytes)
+		require.Len(t, read.Chunks, c.kept)
+	}
+}

@@ -26,6 +26,7 @@ func (f *Fetch) readVisible(id stream.ID, want *ReadRequest, limit int64) (*stre
 		end := endOf(&read.Chunks[len(read.Chunks)-1])
 		hideEmpty(read, limit, &f.aborts)
 		if len(read.Chunks) > 0 {
+			dropExcessMarker(read, want.MaxBytes)
 			return read, nil
 		}
 		cold := read == f.last
@@ -56,6 +57,16 @@ func hideEmpty(read *stream.Read, limit int64, aborts *partition.AbortIndex) {
 	read.Bytes = 0
 	for _, ch := range read.Chunks {
 		read.Bytes += len(ch.Data)
+	}
+}
+
+// dropExcessMarker leaves a marker at the end of read to the next fetch, if read exceeds maxBytes with it. A marker is
+// larger than the empty batch for which it stands, and only the first batch may exceed a request's limit.
+func dropExcessMarker(read *stream.Read, maxBytes int) {
+	last := len(read.Chunks) - 1
+	if last > 0 && read.Bytes > maxBytes && batch.Batch(read.Chunks[last].Data).Control() {
+		read.Bytes -= len(read.Chunks[last].Data)
+		read.Chunks = read.Chunks[:last]
 	}
 }
 
