@@ -7,6 +7,7 @@ import (
 	"uuid"
 
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/backupcut"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
@@ -152,6 +153,7 @@ type Broker struct {
 	gateway    *frontend.Gateway
 	messaging  *messaging.Service
 	manager    *manager.Manager
+	backups    *backupcut.Service
 	importer   *importer.Service
 	router     *zoneroute.Router // nil without zone routing
 	frontends  []frontend.Frontend
@@ -198,7 +200,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	})
 	memory := coordinator.NewMemory(b.clients.Share(clientmem.Coordinators, 0))
 	b.groups = groupcoord.NewGroups(b.sup, b.member, b.storage, topics, memory)
-	admins := admin.New(h, b.member, topics, b.partitions, &b.counters)
+	admins := b.newAdmin()
 	b.txns = txncoord.New(txncoord.Deps{
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
 		Groups: b.groups, Admin: admins,
@@ -213,6 +215,17 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.addFrontends(topics, admins)
 	b.replicas = replica.NewManager(b.partitions)
 	return b
+}
+
+// newAdmin returns the administration of topics, and adds the services that clean up after operators.
+func (b *Broker) newAdmin() *admin.Admin {
+	admins := admin.New(b.h, b.member, b.topics, b.partitions, &b.counters)
+	admins.PurgeDeletedTopics(b.reconciler, b.cfg.Collect.Every, b.storage.StoreIsFull)
+	b.backups = backupcut.New(backupcut.Deps{
+		Host: b.h, Member: b.member, Storage: b.storage, Admin: admins, Store: b.store, Reconciler: b.reconciler,
+		Every: b.cfg.Collect.Every,
+	})
+	return admins
 }
 
 // Start binds the listener, registers the broker, recovers its WAL, opens its partitions and accepts clients;
@@ -336,6 +349,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.forwarder.Register(s)
 	b.messaging.Register(s)
 	b.manager.Register(s)
+	b.backups.Register(s)
 	b.importer.Register(s)
 	if b.router != nil {
 		b.router.Register(s)

@@ -47,7 +47,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	b.manager = manager.New(manager.Deps{
 		Gateway: b.gateway, Member: b.member, Topics: topics, Groups: b.groups, Forwarder: b.forwarder,
 		Bus: b.messaging.Bus, Sessions: b.messaging.MQTTSessions(), QueueGroups: b.messaging.Queues.Groups,
-		RemotingMembers: b.messaging.RemotingMembers,
+		RemotingMembers: b.messaging.RemotingMembers, Admin: admins, Backups: b.backups,
 	})
 	b.frontends = append(b.frontends, b.server, b.messaging)
 	if b.router != nil {

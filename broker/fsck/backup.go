@@ -27,7 +27,7 @@ func (c *checker) checkBackup() {
 	for _, key := range slices.Sorted(maps.Keys(c.keys)) {
 		name, ours := strings.CutPrefix(key, prefix)
 		switch {
-		case !ours || c.o.Quick || name == "ping":
+		case !ours || c.o.Quick || name == "ping" || strings.HasPrefix(name, "backups/"): // only a running backup reads those
 		case strings.HasPrefix(name, "snapshots/") && !strings.HasPrefix(name, "snapshots/stop-"):
 			newest = key
 		default:

@@ -166,7 +166,7 @@ type rangeCheck struct {
 
 // gather collects every stream of the metadata.
 func (c *checker) gather() {
-	for _, t := range c.state.Topics() {
+	for _, t := range c.state.StoredTopics() {
 		for p, id := range t.Streams {
 			st, ok := c.state.Stream(id)
 			if !ok || st.Topic != t.ID || st.Partition != int32(p) {
@@ -174,7 +174,7 @@ func (c *checker) gather() {
 					What: fmt.Sprintf("its partition %d is stream %d, which is missing or belongs to another partition", p, id)})
 				continue
 			}
-			s := &streamCheck{meta: st, topic: t.Name, decoder: decoderOf(&t), deleting: t.Deleting}
+			s := &streamCheck{meta: st, topic: t.Name, decoder: decoderOf(&t), deleting: t.Deleting && !t.Keep}
 			s.internal = s.decoder != nil
 			s.halves = holdsHalves(&t)
 			s.out = Stream{ID: id, Topic: t.Name, Partition: int32(p), Internal: s.internal, LogStart: st.LogStart,

@@ -2,6 +2,7 @@ package kafkaops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,4 +44,15 @@ func Manage[T any](ctx context.Context, client *kgo.Client, r manage.Request) (n
 			"the broker does not support this; upgrade every node to this release, then run weir cluster upgrade")
 	}
 	return manage.DecodeResponse[T](body)
+}
+
+// PurgeTopic removes the data of the deleted topics with a name, and returns those. id may be empty. A broker that
+// knows no such request, as Kafka's, has kept nothing.
+func PurgeTopic(ctx context.Context, client *kgo.Client, name, id string) ([]manage.DeletedTopic, error) {
+	purged, err := Manage[[]manage.DeletedTopic](ctx, client, manage.Request{Op: manage.PurgeTopic, Name: name, ID: id})
+	refusal, refused := errors.AsType[*manage.Error](err)
+	if refused && refusal.Code == manage.NeedsUpgrade {
+		return nil, nil
+	}
+	return purged, err
 }

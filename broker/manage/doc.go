@@ -1,3 +1,4 @@
 // Package manage defines the requests with which the CLI and the console inspect and change what Kafka has no API for:
-// connections, MQTT sessions, queues, exchanges and a tenant's usage. See docs/internals/format/manage.md.
+// connections, MQTT sessions, queues, exchanges, a tenant's usage, deleted topics and backups. See
+// docs/internals/format/manage.md.
 package manage

@@ -31,6 +31,16 @@ const (
 	DescribeUsage   Op = "usage"  // Tenant
 	DescribeGroup   Op = "group"  // Name, of a RocketMQ group
 
+	ListDeletedTopics Op = "deleted-topics" // Name
+	UndeleteTopic     Op = "undelete-topic" // Name, ID
+	PurgeTopic        Op = "purge-topic"    // Name, ID
+
+	// The steps of a backup, whose Name the client draws. Each may be repeated, and returns a BackupStep.
+	HoldForBackup  Op = "backup-hold"
+	CutForBackup   Op = "backup-cut"
+	FlushForBackup Op = "backup-flush"
+	EndBackup      Op = "backup-end"
+
 	Disconnect    Op = "disconnect"     // Name, which is a Connection.ID
 	DeleteSession Op = "delete-session" // Name, Tenant
 	DeleteGroup   Op = "delete-group"   // Name and Topic, of a RocketMQ group
@@ -44,13 +54,14 @@ const (
 // Changes reports whether the operation has an effect, so that it must not be repeated after an unknown outcome.
 func (op Op) Changes() bool {
 	return op == Disconnect || op == DeleteSession || op == DeleteGroup || op == Purge || op == Redrive ||
-		op == CreateVHost || op == DeleteVHost || op == CreateQueue
+		op == CreateVHost || op == DeleteVHost || op == CreateQueue || op == UndeleteTopic || op == PurgeTopic
 }
 
 // Request is served by any broker, for the whole cluster. An empty filter selects everything.
 type Request struct {
 	Op       Op     `json:"op"`
 	Name     string `json:"name,omitempty"`
+	ID       string `json:"id,omitempty"` // of a topic, as Kafka's tools print it
 	Topic    string `json:"topic,omitempty"`
 	Tenant   string `json:"tenant,omitempty"`
 	User     string `json:"user,omitempty"`

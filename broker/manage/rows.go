@@ -168,3 +168,16 @@ type Progress struct {
 	End       int64  `json:"end"`
 	Lag       int64  `json:"lag"`
 }
+
+// DeletedTopic is a topic that can be undeleted. Times are Unix milliseconds.
+type DeletedTopic struct {
+	Topic      string `json:"topic"`
+	ID         string `json:"id"` // as Kafka's tools print it
+	Partitions int    `json:"partitions"`
+	Bytes      int64  `json:"bytes"` // of its uploaded records
+	Deleted    int64  `json:"deleted"`
+	Purge      int64  `json:"purge"` // when its data will be removed, unless the store is full before
+}
+
+// Key orders deleted topics by name, and then by age.
+func (t DeletedTopic) Key() string { return fmt.Sprintf("%s %020d %s", t.Topic, t.Deleted, t.ID) }

@@ -7,6 +7,7 @@ import (
 	"uuid"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/objects/backup"
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/controller/drive"
@@ -55,6 +56,10 @@ type Config struct {
 	RefuseRunning bool
 	// RequireStopped makes Restore refuse a cluster unless its bucket proves that it has stopped; see ErrMayBeRunning.
 	RequireStopped bool
+	// Backup, unless nil, is the store of the backups from which Restore fills the object store.
+	Backup objectstore.Store
+	// BackupProgress, unless nil, counts what Restore copies from there.
+	BackupProgress *backup.Progress
 	// Diskless keeps the metadata of a standalone server with ObjectWAL in the store, so that its volumes may be lost.
 	Diskless bool
 	// StorePut bounds one upload with the store's own retries; after that the stream engine tries again. 0 = 2 min.

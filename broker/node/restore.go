@@ -8,6 +8,7 @@ import (
 	"uuid"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/objects/backup"
 	"github.com/weirmq/weir/broker/objects/restore"
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/bucket"
@@ -41,6 +42,8 @@ type Restored struct {
 	// Whole says that the cluster had crashed, but its object WALs had every record that was not uploaded.
 	Whole        bool
 	Transactions RestoredTransactions
+	// BackupTime is when the backup was taken, if the restore is from Config.Backup.
+	BackupTime time.Time
 }
 
 // RestoredTransactions is how Restore has ended the unfinished transactions.
@@ -65,7 +68,7 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster uuid.UUID) (_ Rest
 	if n.lock != nil {
 		defer func() { err = errors.Join(err, n.lock.Close()) }()
 	}
-	for _, step := range []func(*host.Scope) error{n.requireEmpty, n.openStore, n.selectCluster} {
+	for _, step := range []func(*host.Scope) error{n.requireEmpty, n.openStore} {
 		if err == nil {
 			err = step(sc)
 		}
@@ -73,19 +76,17 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster uuid.UUID) (_ Rest
 	if err != nil {
 		return Restored{}, err
 	}
-	n.wals.SetData(n.bucket())
-	if err := refuseRunning(sc, n); err != nil {
-		return Restored{}, err
-	}
-	if err := requireStopped(sc, n); err != nil {
-		return Restored{}, err
-	}
-	id := Identity{Node: cfg.NodeID, Cluster: n.cluster}
+	id := Identity{Node: cfg.NodeID}
 	h.Secret(id.Disk[:])
-	result, err := restore.Run(sc, &n.wals.WALStores, id.Disk, broker.EndTransactions)
+	rebuild := rebuildFromBucket
+	if cfg.Backup != nil {
+		rebuild = rebuildFromBackup
+	}
+	result, err := rebuild(sc, n, id.Disk)
 	if err != nil {
 		return Restored{}, err
 	}
+	id.Cluster = n.cluster
 	// Write the identity before the log. After a crash in between, a server refuses an identity that has no log, whereas
 	// with neither of them it would found a new cluster.
 	if err := storeIdentity(n.node, id); err != nil {
@@ -96,6 +97,34 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster uuid.UUID) (_ Rest
 		return Restored{}, fmt.Errorf("write the metadata log: %w", err)
 	}
 	return summarize(result), nil
+}
+
+func rebuildFromBucket(sc *host.Scope, n *Node, disk uuid.UUID) (restore.Result, error) {
+	if err := n.selectCluster(sc); err != nil {
+		return restore.Result{}, err
+	}
+	n.wals.SetData(n.bucket())
+	if err := refuseRunning(sc, n); err != nil {
+		return restore.Result{}, err
+	}
+	if err := requireStopped(sc, n); err != nil {
+		return restore.Result{}, err
+	}
+	return restore.Run(sc, &n.wals.WALStores, disk, broker.EndTransactions)
+}
+
+// rebuildFromBackup changes nothing in the backup or in any store of the original cluster, which may be running.
+func rebuildFromBackup(sc *host.Scope, n *Node, disk uuid.UUID) (restore.Result, error) {
+	fetched, err := backup.Fetch(sc, n.cfg.Backup, n.bucket(), n.cfg.BackupProgress)
+	if err != nil {
+		return restore.Result{}, err
+	}
+	n.cluster, _ = fetched.State.Cluster()
+	result, err := restore.RunBackup(sc, n.bucket(), fetched.State, disk, broker.EndTransactions)
+	result.Snapshot = fetched.Key
+	result.BackupTime = fetched.Time
+	result.Warnings = append(fetched.Warnings, result.Warnings...)
+	return result, err
 }
 
 // requireStopped covers the clusters that run and answer no ping: those without a controller leader, those that cannot
@@ -148,7 +177,8 @@ func (n *Node) selectCluster(sc *host.Scope) error {
 	case err != nil:
 		return err
 	case len(ids) == 0:
-		return fmt.Errorf("%w in %s; check --objstore-config", ErrNoSnapshot, b.Store.Name())
+		return fmt.Errorf("%w in %s; check --objstore-config, or name the target of weir backup with --from",
+			ErrNoSnapshot, b.Store.Name())
 	case len(ids) == 1:
 		n.cluster = ids[0]
 		return nil
@@ -174,7 +204,7 @@ func (n *Node) selectCluster(sc *host.Scope) error {
 func summarize(r restore.Result) Restored {
 	out := Restored{
 		Snapshot: r.Snapshot, Clean: r.Clean, Objects: r.Objects, Warnings: r.Warnings, Whole: r.Whole,
-		Transactions: r.Transactions,
+		Transactions: r.Transactions, BackupTime: r.BackupTime,
 	}
 	out.Cluster, _ = r.State.Cluster()
 	for _, t := range r.State.Topics() {

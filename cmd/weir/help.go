@@ -27,7 +27,7 @@ var commandGroups = []struct{ title, commands string }{
 	{"Work with topics and queues", "topic produce consume group queue exchange vhost import"},
 	{"Manage clients and their access", "connection session user acl quota tenant"},
 	{"Operate a server or a cluster", "cluster broker config cost bill"},
-	{"Check and repair data", "fsck recover restore"},
+	{"Back up, check and repair data", "backup restore fsck recover"},
 	{"Test and measure", "sim bench"},
 }
 

@@ -17,6 +17,7 @@ const (
 	Partitions
 	ReplicationFactor
 	DeleteTopics
+	DeletedTopicRetention
 
 	OffsetRetention
 	OffsetMetadata
@@ -127,6 +128,8 @@ var Table = [count]Setting{
 	ReplicationFactor: {"default.replication.factor", "default-replication-factor", Count, 1, 1, math.MaxInt16, 0,
 		"replicas reported for a topic that is created without a factor; it does not affect durability"},
 	DeleteTopics: {"delete.topic.enable", "delete-topics", Bool, 1, 0, 1, 0, "let clients delete topics"},
+	DeletedTopicRetention: {"weir.deleted.topic.retention.ms", "deleted-topic-retention", Millis, day, 0, 3650 * day,
+		Deletes, "how long a deleted topic keeps its data, so that weir topic undelete can bring it back"},
 
 	OffsetRetention: {"offsets.retention.minutes", "group-offset-retention", Minutes, 7 * day, minute, 36500 * day,
 		Deletes, "how long committed offsets are kept once no member subscribes to their topic"},

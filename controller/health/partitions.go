@@ -22,13 +22,12 @@ type Partitions struct {
 func CountPartitions(s *metadata.State) (n Partitions) {
 	damaged := FindDamage(s)
 	n.Damage.LostObjects = damaged.objects
-	n.Total = s.StreamCount()
+	n.Total = metadata.LivePartitions(s)
 	suspects := append(metadata.Impaired(s), slices.Sorted(maps.Keys(damaged.extents))...)
 	slices.Sort(suspects)
 	for _, stream := range slices.Compact(suspects) {
 		p, _ := s.PartitionOf(stream)
 		if p.Deleting {
-			n.Total--
 			continue
 		}
 		if IsOffline(s, p) {

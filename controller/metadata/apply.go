@@ -159,6 +159,12 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.alterRanges(b.AlterRanges)
 	case *metadatapb.Command_AlterImports:
 		return alterImports(s, b.AlterImports)
+	case *metadatapb.Command_UndeleteTopic:
+		return s.undeleteTopic(b.UndeleteTopic)
+	case *metadatapb.Command_PurgeTopic:
+		return s.purgeTopic(b.PurgeTopic, cmd.GetWallMs())
+	case *metadatapb.Command_KeepMarkers:
+		return s.keepMarkers(b.KeepMarkers)
 	case *metadatapb.Command_SetReplicas:
 		return setReplicas(s.topics, b.SetReplicas)
 	case *metadatapb.Command_SetPins:

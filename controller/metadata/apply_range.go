@@ -84,7 +84,7 @@ func (s *State) close(st *stream, end int64) {
 	invariant.Check(end >= r.committed && end >= r.start, invariant.EndNotBelowCommitted,
 		"stream %d epoch %d closed at %d, start %d, committed %d", st.id, r.epoch, end, r.start, r.committed)
 	r.end = end
-	s.unowned.set(st.id, true)
+	s.trackClosed(st)
 	trackUnsettled(s, st)
 	delete(s.moves, st.id)
 	w := s.wals[r.wal]

@@ -142,7 +142,7 @@ func (s *State) topicOf(b []byte) (*topic, *metadatapb.Result) {
 	if !ok {
 		return nil, invalid("a topic id must be 16 bytes")
 	}
-	if t := s.topics[id]; t != nil {
+	if t := s.topics[id]; t != nil && !t.deleted() {
 		return t, nil
 	}
 	return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_TOPIC, "no topic with id %s", id)
@@ -191,6 +191,8 @@ func (s *State) markDeleting(c *metadatapb.MarkDeleting) *metadatapb.Result {
 	if refused != nil {
 		return refused
 	}
+	// A repeated mark can only take the way back away, so that a late one does not undo a purge.
+	s.setKeep(t, c.GetKeep() && (!t.deleting || t.retained.GetKeep()))
 	t.deleting, s.deleting[t.id] = true, true
 	for _, id := range t.streams {
 		delete(s.moves, id)
@@ -214,11 +216,22 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 	for _, id := range t.streams {
 		r := s.streams.get(id).last()
 		w := s.wals[r.wal]
-		if r.end == Open && w.held && r.generation == w.generation && !confirmed(c, w) {
+		// A confirmation does not say where a range ends, which a topic that is kept needs to know.
+		if r.end == Open && w.held && r.generation == w.generation && (t.retained.GetKeep() || !confirmed(c, w)) {
 			return refuse(metadatapb.Refusal_REFUSAL_UNCONFIRMED, "broker %d epoch %d may still append to topic %s",
 				w.holder, w.holderEpoch, t.name)
 		}
 	}
+	if t.retained.GetKeep() {
+		s.hideTopic(t, ms)
+	} else {
+		s.removeTopic(t, ms)
+	}
+	return &metadatapb.Result{}
+}
+
+// removeTopic forgets a topic with its streams, and releases their objects.
+func (s *State) removeTopic(t *topic, ms int64) {
 	s.releaseObjects(t, ms)
 	for _, id := range t.streams {
 		s.empty(s.streams.get(id))
@@ -229,10 +242,8 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 	for _, w := range s.sortedWals() {
 		s.retire(w)
 	}
+	s.unindexTopic(t)
 	delete(s.topics, t.id)
-	delete(s.deleting, t.id)
-	delete(s.names, t.nameKey())
-	return &metadatapb.Result{}
 }
 
 func confirmed(c *metadatapb.DeleteTopic, w *wal) bool {

@@ -229,10 +229,15 @@ func (s *State) checkObjects(counts map[ObjectID]*countList) error {
 }
 
 func (s *State) checkTopics() error {
-	streams, named := 0, 0
+	streams, named, deleted := 0, 0, 0
 	for _, t := range topicsByID(s) {
-		if s.names[t.nameKey()] == t.id {
+		if t.deleted() {
+			deleted++
+		} else if s.names[t.nameKey()] == t.id {
 			named++
+		}
+		if t.retained.GetKeep() != s.kept[t.id] {
+			return broken(invariant.IDNeverReused, "topic %s is wrongly tracked as kept or not kept", t.name)
 		}
 		for p, id := range t.streams {
 			st := s.streams.get(id)
@@ -242,7 +247,7 @@ func (s *State) checkTopics() error {
 			streams++
 		}
 	}
-	if streams != s.streams.count || named != len(s.names) || named != len(s.topics) {
+	if streams != s.streams.count || named != len(s.names) || named+deleted != len(s.topics) {
 		return broken(invariant.IDNeverReused, "%d streams in topics, %d known; %d names for %d topics",
 			streams, s.streams.count, len(s.names), len(s.topics))
 	}

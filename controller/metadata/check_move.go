@@ -25,7 +25,7 @@ func (s *State) checkMoves() error {
 	}
 	closed := 0
 	for _, id := range s.sortedStreams() {
-		if s.streams.get(id).last().end != Open {
+		if st := s.streams.get(id); st.last().end != Open && !s.topics[st.topic].deleted() {
 			closed++
 			if !s.unowned.get(id) {
 				return broken(invariant.RangesTile, "stream %d is closed but not tracked as closed", id)

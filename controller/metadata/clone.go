@@ -10,6 +10,7 @@ func (s *State) Clone() *State {
 	c := *s
 	c.names, c.unowned, c.changes = maps.Clone(s.names), s.unowned.clone(slices.Clone), slices.Clone(s.changes)
 	c.pins, c.nodeIDs, c.deleting = maps.Clone(s.pins), maps.Clone(s.nodeIDs), maps.Clone(s.deleting)
+	c.kept = maps.Clone(s.kept)
 	c.entities = s.entities.clone()
 	c.losses = slices.Clone(s.losses)
 	c.moves = cloneMap(s.moves, func(*move) {})

@@ -38,6 +38,12 @@ func NewCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_SetZonalStores{SetZonalStores: b}}
 	case *metadatapb.AlterImports:
 		return &metadatapb.Command{Body: &metadatapb.Command_AlterImports{AlterImports: b}}
+	case *metadatapb.UndeleteTopic:
+		return &metadatapb.Command{Body: &metadatapb.Command_UndeleteTopic{UndeleteTopic: b}}
+	case *metadatapb.PurgeTopic:
+		return &metadatapb.Command{Body: &metadatapb.Command_PurgeTopic{PurgeTopic: b}}
+	case *metadatapb.KeepMarkers:
+		return &metadatapb.Command{Body: &metadatapb.Command_KeepMarkers{KeepMarkers: b}}
 	case *metadatapb.SetReplicas:
 		return &metadatapb.Command{Body: &metadatapb.Command_SetReplicas{SetReplicas: b}}
 	case *metadatapb.AcceptLoss:

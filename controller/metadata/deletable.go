@@ -14,11 +14,11 @@ type backupGate struct {
 
 // Deletable returns the destroyed objects that the collector may delete once their grace period is over: those whose
 // destruction a bucket snapshot covers. When the store rejects snapshots, as a full one does, objects that were not
-// Replaced are deletable too, because their data is meant to be gone.
+// Replaced are deletable too, because their data is meant to be gone. A running backup holds objects in either case.
 func (s *State) Deletable() []Destroyed {
-	g := s.backup
+	g, heldAfter := s.backup, s.heldAfter()
 	return slices.DeleteFunc(s.Destroyed(), func(d Destroyed) bool {
-		return g.index != 0 && d.Index > g.index && (d.Replaced || d.Index > g.failed)
+		return d.Index > heldAfter || g.index != 0 && d.Index > g.index && (d.Replaced || d.Index > g.failed)
 	})
 }
 

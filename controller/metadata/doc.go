@@ -33,7 +33,8 @@
 // destroyed, then forgotten. A key that was never referred to is garbage once its epoch is fenced or its
 // sequence is below the epoch's low sequence.
 //
-// A topic is there, or marked deleting, or gone; its streams go with it.
+// A topic is there, or marked deleting, or gone; its streams go with it. Between the last two it may be deleted
+// and kept, and from there it can come back (undelete.go).
 //
 // # Invariants
 //

@@ -158,7 +158,7 @@ func (t *topic) exportTo(p *metadatapb.TopicState) {
 	*p = metadatapb.TopicState{
 		Id: t.id[:], Name: t.name, Nonce: t.nonce[:], Streams: t.streams,
 		Deleting: t.deleting, GrowNonce: bytesOf(t.growNonce), ConfigVersion: t.configVersion,
-		Replicas: t.replicas.export(), Configs: configs, Imported: t.imported,
+		Replicas: t.replicas.export(), Configs: configs, Imported: t.imported, Retained: t.retained,
 	}
 	for i, c := range t.configs {
 		if configs[i] == nil {

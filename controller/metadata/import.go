@@ -138,13 +138,15 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 		if t.imported != nil && (Level(p.GetLevel()) < LevelSafeguards || !validImport(t.imported, len(t.streams))) {
 			return false
 		}
-		if !ok1 || !ok2 || ValidTopicName(t.name) != "" || s.names[t.nameKey()] != (uuid.UUID{}) {
+		t.retained = x.GetRetained()
+		if !ok1 || !ok2 || ValidTopicName(t.name) != "" || !t.hasValidRetained(Level(p.GetLevel())) {
 			return false
 		}
-		s.topics[t.id], s.names[t.nameKey()] = t, t.id
-		if t.deleting {
-			s.deleting[t.id] = true
+		if !t.deleted() && s.names[t.nameKey()] != (uuid.UUID{}) {
+			return false
 		}
+		s.topics[t.id] = t
+		s.indexTopic(t)
 	}
 	return rising(p.GetTopics(), func(a, b *metadatapb.TopicState) int { return slices.Compare(a.GetId(), b.GetId()) })
 }
@@ -189,7 +191,7 @@ func (s *State) importStreams(p *metadatapb.Snapshot) bool {
 			st.holes = append(st.holes, h)
 		}
 		if n := len(st.ranges); n > 0 && st.ranges[n-1].end != Open {
-			s.unowned.set(st.id, true)
+			s.trackClosed(st)
 		}
 		if m := x.GetMove(); m != nil {
 			if (m.To == nil) != (m.GetToEpoch() == 0) {

@@ -29,8 +29,8 @@ const (
 	LevelSafeguards Level = 8
 	// LevelBoundedWork adds the formats that follow version 0.6.0, such as log compaction in steps.
 	LevelBoundedWork Level = 9
-	// LevelPipelining adds the formats that follow version 0.7.0, such as a transaction that begins before the previous
-	// one is complete.
+	// LevelPipelining adds the formats that follow version 0.7.0: a transaction that begins before the previous one is
+	// complete, the holds of backups, and deleted topics that can be brought back.
 	LevelPipelining Level = 10
 	// LevelMinimum is the lowest level at which a broker runs. Below it, a node runs only its controller.
 	LevelMinimum = LevelBoundedWork
@@ -43,6 +43,9 @@ func (s *State) Level() Level { return s.level }
 
 // levelOf returns the lowest level that can express cmd.
 func levelOf(cmd *metadatapb.Command) Level {
+	if concernsUndeletion(cmd) {
+		return LevelPipelining
+	}
 	if slices.ContainsFunc(cmd.GetCompactStreams().GetStreams(), isStep) {
 		return LevelBoundedWork
 	}
@@ -113,10 +116,12 @@ func levelOfEntities(entities []*metadatapb.Entity) Level {
 	level := LevelTransactions
 	for _, e := range entities {
 		switch kind := e.GetKind(); {
+		case kind >= metadatapb.EntityKind_ENTITY_KIND_BACKUP:
+			return LevelPipelining
 		case kind >= metadatapb.EntityKind_ENTITY_KIND_POLICY:
-			return LevelSafeguards
+			level = LevelSafeguards
 		case kind >= metadatapb.EntityKind_ENTITY_KIND_ROUTE:
-			level = LevelDelivery
+			level = max(level, LevelDelivery)
 		case kind >= metadatapb.EntityKind_ENTITY_KIND_CLUSTER:
 			level = max(level, LevelRecovery)
 		}

@@ -93,6 +93,9 @@ func (s *State) Untracked(id ObjectID) bool {
 	return b != nil && (id.Seq < b.low || b.spent.has(id.Seq)) // a spent key is judged, and takes nothing again
 }
 
+// Settled reports whether the state has the outcome of an object's commit. If not, a later state may refer to it.
+func (s *State) Settled(id ObjectID) bool { return s.objects[id] != nil || s.Untracked(id) }
+
 // Destroyed returns the destroyed objects in the order in which they were destroyed.
 func (s *State) Destroyed() []Destroyed {
 	list := make([]Destroyed, 0, s.dead)

@@ -46,6 +46,8 @@ type Salvage struct {
 	WALStarts map[uuid.UUID]uint64
 	// AbandonedWALStore is the id of a WAL store that the cluster no longer uses, or zero.
 	AbandonedWALStore uuid.UUID
+	// Detached says that the original cluster goes on, so that all its separate WAL stores count as abandoned.
+	Detached bool
 	// ZonalFenced lists the WALs that the restore has fenced in their zonal stores, with enough of those to prove the end.
 	ZonalFenced []uuid.UUID
 	// Intact reports whether an object of the snapshot and everything below it is still there.
@@ -83,6 +85,7 @@ func (s *State) Rebuild(found Salvage) (*State, error) {
 	clear(b.moves)
 	b.retireBrokers()
 	b.entities.restoreSettings(b.index)
+	b.entities.dropBackupHolds(b.index)
 	pieces := map[uint64][]Piece{}
 	for _, p := range slices.SortedStableFunc(slices.Values(found.Pieces), comparePieces) {
 		pieces[p.Stream] = append(pieces[p.Stream], p)
@@ -138,7 +141,9 @@ func (b *rebuild) retireBrokers() {
 	if len(ids) > 0 { // new ranges name this WAL, which never existed
 		b.wals[nonce] = &wal{id: nonce, broker: ids[0], disk: b.found.Disk, volume: nonce, generation: 1}
 	}
-	abandoned := func(s WALStore) bool { return s.Separate() && s.ID == b.found.AbandonedWALStore }
+	abandoned := func(s WALStore) bool {
+		return s.Separate() && (b.found.Detached || s.ID == b.found.AbandonedWALStore)
+	}
 	if abandoned(b.walStore) {
 		b.walStore = WALStore{}
 	}

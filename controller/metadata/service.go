@@ -22,3 +22,13 @@ type Service interface {
 	// first, or sc.Err().
 	Wait(sc *host.Scope, after uint64, until host.Time) (uint64, error)
 }
+
+// Fixed returns a Service that can only be read, and always shows s.
+func Fixed(s *State) Service { return fixed{state: s} }
+
+type fixed struct {
+	Service
+	state *State
+}
+
+func (f fixed) Read(fn func(*State)) { fn(f.state) }

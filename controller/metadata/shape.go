@@ -53,7 +53,7 @@ func (s *State) Changes(after uint64) (topics []uuid.UUID, partitions []Partitio
 		return topics, nil, all
 	}
 	for i := len(s.changes) - 1; i >= 0 && s.changes[i].index > after; i-- {
-		if p, exists := s.PartitionOf(s.changes[i].stream); exists {
+		if p, exists := s.PartitionOf(s.changes[i].stream); exists && !s.topics[p.Topic].deleted() {
 			partitions = append(partitions, p)
 		} else {
 			topics = append(topics, s.changes[i].topic)
@@ -90,7 +90,7 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 		*metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects, *metadatapb.Command_RecordBackup,
 		*metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins,
 		*metadatapb.Command_CompactStreams, *metadatapb.Command_AlterEntities,
-		*metadatapb.Command_RequestAcceptance:
+		*metadatapb.Command_RequestAcceptance, *metadatapb.Command_KeepMarkers:
 		return reach{}
 	case *metadatapb.Command_CreateWal, *metadatapb.Command_OpenWal, *metadatapb.Command_AssignRecoverer,
 		*metadatapb.Command_ReleaseWal, *metadatapb.Command_SetZonalStores:
@@ -142,10 +142,21 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 			r.topics = append(r.topics, t.GetId())
 		}
 		return r
+	}
+	return reachOfDeletion(cmd)
+}
+
+// reachOfDeletion is the end of reachOf.
+func reachOfDeletion(cmd *metadatapb.Command) reach {
+	switch b := cmd.GetBody().(type) {
 	case *metadatapb.Command_MarkDeleting:
 		return reach{topic: b.MarkDeleting.GetId()}
 	case *metadatapb.Command_DeleteTopic:
 		return reach{topic: b.DeleteTopic.GetId()}
+	case *metadatapb.Command_UndeleteTopic:
+		return reach{topic: b.UndeleteTopic.GetId()}
+	case *metadatapb.Command_PurgeTopic:
+		return reach{topic: b.PurgeTopic.GetId()}
 	}
 	return reach{all: true}
 }

@@ -46,7 +46,8 @@ type State struct {
 	moves   map[uint64]*move  // by stream
 	unowned streamTable[bool] // streams whose last range is closed; derived
 
-	deleting map[uuid.UUID]bool // topics that are marked for deletion; derived
+	deleting map[uuid.UUID]bool // topics that are marked for deletion and still have their names; derived
+	kept     map[uuid.UUID]bool // topics whose deletion can be undone, from the mark on; derived
 
 	pins    map[uint64]int32         // by stream, the broker that an operator chose
 	nodeIDs map[int32]NodeAssignment // a released id has a zero nonce
@@ -76,6 +77,7 @@ func NewState() *State {
 		objects:         map[ObjectID]*object{},
 		moves:           map[uint64]*move{},
 		deleting:        map[uuid.UUID]bool{},
+		kept:            map[uuid.UUID]bool{},
 		pins:            map[uint64]int32{},
 		nodeIDs:         map[int32]NodeAssignment{},
 	}
@@ -148,7 +150,8 @@ type topic struct {
 
 	configVersion uint64 // how often configs were altered
 	replicas      Replicas
-	imported      *metadatapb.Import // nil for most; replaced, never changed in place
+	imported      *metadatapb.Import   // nil for most; replaced, never changed in place
+	retained      *metadatapb.Retained // likewise; see undelete.go
 }
 
 // stream is the log of one partition.

@@ -51,7 +51,7 @@ func checkUnsettled(s *State) error {
 	}
 	tracked, marked := 0, 0
 	for id, t := range s.topics {
-		if t.deleting {
+		if t.deleting && !t.deleted() {
 			marked++
 		}
 		if t.deleting && s.deleting[id] {
@@ -91,7 +91,7 @@ func Impaired(s *State) []uint64 {
 	return slices.Compact(ids)
 }
 
-// UnownedStreams returns, sorted, the streams whose last range is closed.
+// UnownedStreams returns, sorted, the streams whose last range is closed, except for those of deleted topics.
 func UnownedStreams(s *State) []uint64 { return s.unowned.ids() }
 
 // PinnedStreams returns, sorted, the streams that State.Pin knows.

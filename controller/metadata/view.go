@@ -86,6 +86,13 @@ type Topic struct {
 	Replicas      Replicas
 	// Import is nil unless the topic is, or was, copied from Kafka. It is shared and must not be changed.
 	Import *metadatapb.Import
+	// Keep says that the deletion which is under way, or complete, can be undone.
+	Keep bool
+	// Deleted says that the deletion is complete, and DeletedMs when. Only KeptTopics and StoredTopics return such topics.
+	Deleted   bool
+	DeletedMs int64
+	// Undeletes counts how often the topic was brought back.
+	Undeletes uint32
 }
 
 // Partition says who leads a partition.
@@ -103,7 +110,7 @@ type Partition struct {
 	LogStart    int64
 	Holed       bool // an unaccepted hole keeps the last range from being served
 	GivenUp     int  // holes whose losses were accepted, but for those of objects
-	Deleting    bool
+	Deleting    bool // its topic is being deleted, or is deleted and not purged
 }
 
 // Range is one range of a stream.
@@ -246,7 +253,7 @@ func (s *State) WALs() []WAL {
 // Topic returns a topic by id, one marked for deletion included.
 func (s *State) Topic(id uuid.UUID) (Topic, bool) {
 	t := s.topics[id]
-	if t == nil {
+	if t == nil || t.deleted() {
 		return Topic{}, false
 	}
 	return t.view(), true
@@ -261,7 +268,7 @@ func (s *State) TopicByName(name string) (Topic, bool) {
 	return s.topics[id].view(), true
 }
 
-// TopicName returns the name of a topic, "" if there is none of that id.
+// TopicName returns the name of a topic, also of one that is deleted and not purged. It is "" for any other id.
 func (s *State) TopicName(id uuid.UUID) string {
 	if t := s.topics[id]; t != nil {
 		return t.name
@@ -286,7 +293,9 @@ func (s *State) Topics() []Topic {
 	}
 	sorted := make([]named, 0, len(s.topics))
 	for _, t := range s.topics {
-		sorted = append(sorted, named{t.name, t})
+		if !t.deleted() {
+			sorted = append(sorted, named{t.name, t})
+		}
 	}
 	slices.SortFunc(sorted, func(a, b named) int { return strings.Compare(a.name, b.name) })
 	list := make([]Topic, len(sorted))
@@ -300,6 +309,8 @@ func (t *topic) view() Topic {
 	return Topic{
 		ID: t.id, Name: t.name, Deleting: t.deleting, ConfigVersion: t.configVersion,
 		Configs: slices.Clone(t.configs), Streams: slices.Clone(t.streams), Replicas: t.replicas, Import: t.imported,
+		Keep: t.retained.GetKeep(), Deleted: t.deleted(), DeletedMs: t.retained.GetDeletedMs(),
+		Undeletes: t.retained.GetUndeletes(),
 	}
 }
 

@@ -5,6 +5,8 @@ var (
 	BrokerEnrollmentsOverlapped = define("broker.two produce requests waited for the transaction coordinator together")
 	BrokerTxnPipelined          = define("broker.a transaction began before the previous one's markers were written")
 	BrokerReservedAdded         = define("broker.a reserved partition joined a transaction without a record")
+	BrokerBackupCut             = define("broker.all logs were cut for a backup")
+	BrokerKeptMarker            = define("broker.an undeleted partition got a marker from the metadata")
 	BrokerMarkersChained        = define("broker.a transaction was decided before the previous one's markers")
 
 	BrokerDuplicateWaits    = define("broker.a duplicate waited for its original")

@@ -36,18 +36,31 @@ func Put(sc *host.Scope, log *slog.Logger, store objectstore.Store, key string, 
 // Upload is Put for the records of a WAL. If the store has verified their checksum, it asks only for the object's size.
 // It reads from reads, which is the same store as another class of traffic may see it.
 func Upload(sc *host.Scope, log *slog.Logger, store, reads objectstore.Store, key string, body objectstore.Body) error {
-	return put(sc, store, key, body, func(sent *sentBody) error {
-		if sent.verified.Load() {
-			info, err := reads.Head(sc, key)
-			if err == nil && info.Size == body.Size() {
-				return nil
-			}
-			if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
-				return fmt.Errorf("ask for the size of %s: %w", key, err)
-			}
+	return put(sc, store, key, body, func(sent *sentBody) error { return checkUpload(sc, log, reads, key, sent) })
+}
+
+// Replace is Upload for a copy whose key is given. It overwrites what the key holds, and deletes nothing after
+// ErrAltered, so the caller may try the same key again.
+func Replace(sc *host.Scope, log *slog.Logger, store objectstore.Store, key string, body objectstore.Body) error {
+	sent := &sentBody{Body: body}
+	err := store.Put(sc, key, sent)
+	if err != nil || sent.synced.Load() {
+		return err
+	}
+	return checkUpload(sc, log, store, key, sent)
+}
+
+func checkUpload(sc *host.Scope, log *slog.Logger, store objectstore.Store, key string, sent *sentBody) error {
+	if sent.verified.Load() {
+		info, err := store.Head(sc, key)
+		if err == nil && info.Size == sent.Size() {
+			return nil
 		}
-		return checkBody(sc, log, reads, key, sent)
-	})
+		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+			return fmt.Errorf("ask for the size of %s: %w", key, err)
+		}
+	}
+	return checkBody(sc, log, store, key, sent)
 }
 
 func put(

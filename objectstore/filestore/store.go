@@ -47,6 +47,14 @@ func New(h host.Host, vol host.Volume, dir, label string) (*Store, error) {
 	return s, nil
 }
 
+// NewReader opens the store as New does, but only for reading, and writes nothing. So it can be used by another user
+// than the server's. It needs no Close.
+func NewReader(h host.Host, vol host.Volume, dir, label string) *Store {
+	s := &Store{h: h, vol: vol, name: "file store " + label, root: dir}
+	s.pool.init(h)
+	return s
+}
+
 // Close ends the session. Calls under way may fail; what was acknowledged stays.
 func (s *Store) Close() error {
 	s.reclaim.close()

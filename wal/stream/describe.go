@@ -1,5 +1,7 @@
 package stream
 
+import "github.com/weirmq/weir/internal/host"
+
 // DescribeObject verifies a whole data object that was read from key, and returns its runs of records and its
 // checkpoints, as a commit of it would list them. The byte counts include block headers.
 func DescribeObject(key string, p []byte) ([]CommitEntry, error) {
@@ -19,11 +21,23 @@ func DescribeObject(key string, p []byte) ([]CommitEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	var runs []CommitEntry
 	for _, b := range blocks {
 		if err := checkBlock(p[b.position:][:b.size], b); err != nil {
 			return nil, err
 		}
+	}
+	return describeBlocks(blocks), nil
+}
+
+// Describe is DescribeObject for an object in the store, of which it reads only the index.
+func (w *Rewriter) Describe(sc *host.Scope, loc Location) ([]CommitEntry, error) {
+	w.openSource()
+	blocks, err := w.readIndex(sc, loc)
+	return describeBlocks(blocks), err
+}
+
+func describeBlocks(blocks []block) (runs []CommitEntry) {
+	for _, b := range blocks {
 		n, compacted := len(runs)-1, b.kind == blockCompacted
 		// A block continues the last run only if it has the next offsets of the same range and is compacted or not as the run
 		// is. A checkpoint ends its run.
@@ -42,5 +56,5 @@ func DescribeObject(key string, p []byte) ([]CommitEntry, error) {
 			run.MaxTimestamp = max(run.MaxTimestamp, b.maxTs)
 		}
 	}
-	return runs, nil
+	return runs
 }

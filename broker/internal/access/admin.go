@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/host"
 )
 
@@ -48,6 +49,20 @@ func (a Admin) MarkDeleting(sc *host.Scope, name string, id uuid.UUID) (uint64, 
 	mark, err := a.admin.MarkDeleting(sc, name, id)
 	a.by.LogChange(Change{Action: "DeleteTopic", Name: name}, err)
 	return mark, err
+}
+
+// Undelete is admin.Admin.Undelete.
+func (a Admin) Undelete(sc *host.Scope, t *metadata.Topic) error {
+	err := a.admin.Undelete(sc, t)
+	a.by.LogChange(Change{"UndeleteTopic", t.Name, "id " + metadata.KafkaID(t.ID)}, err)
+	return err
+}
+
+// Purge is admin.Admin.Purge.
+func (a Admin) Purge(sc *host.Scope, t *metadata.Topic) error {
+	err := a.admin.Purge(sc, t)
+	a.by.LogChange(Change{"PurgeTopic", t.Name, "id " + metadata.KafkaID(t.ID)}, err)
+	return err
 }
 
 // DeleteRecords is admin.Admin.DeleteRecords.

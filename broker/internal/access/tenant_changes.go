@@ -102,6 +102,11 @@ func (ts *Tenants) nameInUse(n tenant.Namespace) string {
 			return t.Name
 		}
 	}
+	for _, t := range ts.deps.Admin.KeptTopics() { // the tenant could undelete it
+		if strings.HasPrefix(admin.NameKey(t.Name), folded) {
+			return t.Name + " (deleted, but not purged)"
+		}
+	}
 	if entities := ts.entitiesOf(n); len(entities) > 0 {
 		return string(entities[0].GetName())
 	}
@@ -145,6 +150,11 @@ func (ts *Tenants) removeData(sc *host.Scope, by *Client, c *tenant.Change) erro
 	for i, t := range topics {
 		if errs[i] == nil {
 			errs[i] = admins.AwaitDeleted(sc, t.ID, marks[i])
+		}
+	}
+	for _, t := range admins.KeptTopics() {
+		if n.Owns(t.Name) {
+			errs = append(errs, by.Admin().Purge(sc, &t))
 		}
 	}
 	return cmp.Or(errs...)

@@ -34,6 +34,8 @@ type Admin struct {
 	topics     *replica.Topics
 	partitions *replica.Partitions
 	counters   *stats.Counters
+
+	storeIsFull func() bool // set by PurgeDeletedTopics
 }
 
 // New returns an Admin that waits for its changes to appear in topics.

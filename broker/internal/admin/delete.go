@@ -31,7 +31,7 @@ func (a *Admin) FindDeletable(name string) (uuid.UUID, error) {
 }
 
 // MarkDeleting begins the deletion of a topic and returns the metadata index of the mark. The leaders of its partitions
-// finish it (rule 37); AwaitDeleted waits for that.
+// finish it (rule 37); AwaitDeleted waits for that. The data stays if the topic can be undeleted (rule 126).
 func (a *Admin) MarkDeleting(sc *host.Scope, name string, id uuid.UUID) (uint64, error) {
 	if err := a.CheckDeletionEnabled(); err != nil {
 		return 0, err
@@ -42,7 +42,7 @@ func (a *Admin) MarkDeleting(sc *host.Scope, name string, id uuid.UUID) (uint64,
 	if sc.Err() != nil {
 		return 0, replica.ErrTimeout // and nothing is deleted
 	}
-	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(&metadatapb.MarkDeleting{Id: id[:]}))
+	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(&metadatapb.MarkDeleting{Id: id[:], Keep: a.keeps(id)}))
 	if err != nil {
 		return 0, replica.ErrTimeout
 	}

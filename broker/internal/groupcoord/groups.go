@@ -112,16 +112,24 @@ func (gs *Groups) coordinatorParts() []*groupPart { return gs.router().Open() }
 // flight are durably deleted, so a new topic of the same name begins without any. A coordinator partition that is still
 // opening, or has moved to another broker, drops them itself when it opens.
 func (gs *Groups) ForgetTopic(sc *host.Scope, topics ...*replica.Topic) error {
-	ids := make(map[string][16]byte, len(topics))
+	var rounds []map[string][16]byte // several purged topics may have had one name
+	seen := map[string]int{}
 	for _, t := range topics {
-		ids[t.Name] = t.ID
+		if seen[t.Name] == len(rounds) {
+			rounds = append(rounds, map[string][16]byte{})
+		}
+		rounds[seen[t.Name]][t.Name] = t.ID
+		seen[t.Name]++
 	}
 	for _, g := range gs.coordinatorParts() {
 		if err := gs.settled(sc, g); err != nil {
 			return err
 		}
 		g.act(func(c *group.Coordinator, now group.Now, out []group.Effect) []group.Effect {
-			return c.DropTopics(now, ids, out)
+			for _, ids := range rounds {
+				out = c.DropTopics(now, ids, out)
+			}
+			return out
 		})
 	}
 	for _, g := range gs.coordinatorParts() {
@@ -150,7 +158,7 @@ func (gs *Groups) settled(sc *host.Scope, g *groupPart) error {
 func (gs *Groups) absent(store *group.Store) []group.Part {
 	return slices.DeleteFunc(store.Topics(), func(x group.Part) bool {
 		id, there := gs.topics.PendingID(x.Topic)
-		return there && (x.TopicID == id || x.TopicID == [16]byte{})
+		return there && (x.TopicID == id || x.TopicID == [16]byte{}) || gs.topics.IsRetained(x.TopicID)
 	})
 }
 

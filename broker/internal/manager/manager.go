@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/backupcut"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
@@ -36,6 +38,8 @@ type Deps struct {
 	Groups   *groupcoord.Groups
 	Bus      *bus.Bus
 	Sessions mqtt.Sessions
+	Admin    *admin.Admin
+	Backups  *backupcut.Service
 
 	Forwarder   *forward.Forwarder
 	QueueGroups queueing.Groups
@@ -89,7 +93,11 @@ func (m *Manager) Serve(sc *host.Scope, client *access.Client, request []byte) [
 		return outcome(manage.Errorf(manage.Denied, "a user of tenant %s cannot name another tenant", own))
 	}
 	r.Tenant = cmp.Or(r.Tenant, own)
-	sc, cancel := sc.Child(m.h.Now().Add(requestTimeout))
+	timeout := requestTimeout
+	if r.Op.IsBackupStep() {
+		timeout = manage.BackupStepTimeout
+	}
+	sc, cancel := sc.Child(m.h.Now().Add(timeout))
 	defer cancel()
 	return (&call{r, m, client}).serve(sc)
 }
@@ -130,6 +138,14 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return outcome(c.purge(sc))
 	case manage.Redrive:
 		return respond(c.redrive(sc))
+	case manage.ListDeletedTopics:
+		return respond(c.deletedTopics(sc))
+	case manage.UndeleteTopic:
+		return respond(c.undeleteTopic(sc))
+	case manage.PurgeTopic:
+		return respond(c.purgeTopic(sc))
+	case manage.HoldForBackup, manage.CutForBackup, manage.FlushForBackup, manage.EndBackup:
+		return respond(c.backupStep(sc))
 	}
 	return outcome(manage.Errorf(manage.Invalid, "unknown operation %.40q; use the broker's release of weir", c.Op))
 }
@@ -173,7 +189,7 @@ func classify(err error) (known *manage.Error) {
 	case errors.Is(err, bus.ErrNotFound):
 		code = manage.NotFound
 	case errors.Is(err, bus.ErrInvalid), errors.Is(err, bus.ErrLimit), errors.Is(err, bus.ErrTooLarge),
-		errors.Is(err, bus.ErrConflict):
+		errors.Is(err, bus.ErrConflict), errors.Is(err, replica.ErrPolicy), errors.Is(err, admin.ErrDeletionDisabled):
 		code = manage.Invalid
 	}
 	return &manage.Error{Code: code, Text: err.Error()}

@@ -40,6 +40,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	var changed []seenTopic
 	var moved []seenPartition
 	var absent []uuid.UUID
+	var purged []*Topic
 	var all, reconfigured bool
 	leaving := mgr.topics.leavingTopics()
 	shape := mgr.shape
@@ -54,6 +55,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 		} else if shape > mgr.shape {
 			changed, moved, absent, all = look(s, mgr.shape)
 		}
+		purged = mgr.kept.update(s, changed, absent, all)
 	})
 	// Also if the entities' version is the same: a snapshot from the controllers raises the version of every kind to it.
 	if mgr.topics.overlays != nil {
@@ -65,6 +67,9 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 		return nil
 	}
 	mgr.sup.InjectDelay(sc, "broker.follow.late")
+	if err := mgr.dropEarlierLives(sc, changed); err != nil {
+		return err
+	}
 	counters := mgr.topics.counters
 	c := &change{index: index, awake: int(counters.Partitions.Load() - counters.DormantPartitions.Load())}
 	for i := range changed {
@@ -72,6 +77,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	}
 	mgr.patchTopics(moved, c)
 	c.gone = mgr.gone(c.next, absent, all)
+	c.forgotten = append(mgr.kept.toForget(c.gone), purged...)
 	if err := mgr.schedule.apply(sc, c); err != nil {
 		return err
 	}
@@ -79,7 +85,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	if err := mgr.schedule.delete(sc, c); err != nil {
 		return err
 	}
-	mgr.dropGone(c.gone)
+	mgr.dropGone(c.forgotten)
 	return nil
 }
 
@@ -182,6 +188,7 @@ func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 		Name: seen.Name, ID: seen.ID, Deleting: seen.Deleting, expiring: mgr.topics.lifetimeOf(seen.Name) != nil,
 		Internal: IsInternal(seen.Name, seen.ID), Coordinator: mgr.kindOf(seen.Name, seen.ID) != mgr.records,
 		Partitions: make([]Assignment, len(seen.parts)), requested: seen.Replicas,
+		keep: seen.Keep, undeletes: seen.Undeletes,
 	}
 	before := mgr.topics.ByID(seen.ID)
 	t.config = mgr.topics.withOverlay(&seen.Topic, mgr.configs.of(&seen.Topic, before), before)

@@ -45,6 +45,7 @@ type Manager struct {
 	reopens  reopenBackoff
 	resumed  *host.Future[[]Assignment] // the partitions to reopen after resumeRecovery; nil unless that runs
 	deleting map[uuid.UUID]*topicNews   // topics that a task deletes
+	kept     keptTopics
 }
 
 // NewManager returns a manager whose topics hold records, except for those that were reserved with a Kind.
@@ -53,6 +54,7 @@ func NewManager(records *Partitions) *Manager {
 		h: records.h, sup: records.sup, member: records.member, meta: records.meta, storage: records.storage,
 		topics: records.topics, warmer: &records.warmer, records: newStreamKind(records.h, records),
 		internal: map[string]*streamKind{}, deleting: map[uuid.UUID]*topicNews{}, reopens: reopenBackoff{},
+		kept: keptTopics{},
 	}
 	for _, spec := range mgr.topics.reserved {
 		if spec.Kind != nil {

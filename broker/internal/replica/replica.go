@@ -192,10 +192,14 @@ func (r *Replica) openRange(sc *host.Scope, store *storage.Storage) error {
 		open.Shadow = p.newShadow()
 	}
 	r.Stream, err = store.Engine.Open(sc, open)
-	if err == nil {
-		r.Machine.Serve()
+	if err != nil {
+		return err
 	}
-	return err
+	r.Machine.Serve()
+	if p := r.partition(); p != nil {
+		return p.writeKeptMarkers(sc)
+	}
+	return nil
 }
 
 // close fails the replica's requests with reason and cancels its opening. It does not block.

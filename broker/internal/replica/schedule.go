@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/fanout"
@@ -12,6 +14,7 @@ import (
 type change struct {
 	index      uint64 // of metadata
 	next, gone []*Topic
+	forgotten  []*Topic // what coordinators and the engine are to forget; see keptTopics.toForget
 	openings   []*Replica
 	reopenings []*Replica // they failed to open before, and may have to read their whole logs
 	leavers    []*Replica // their ranges have ended
@@ -54,7 +57,7 @@ func (s standalone) apply(sc *host.Scope, c *change) error {
 	}
 	// Forget again, because requests may have committed offsets during the deletion. This comes before publish, while no
 	// request can see a new topic of the same name.
-	if err := mgr.forgetTopics(sc, c.gone...); err != nil {
+	if err := mgr.forgetTopics(sc, c.forgotten...); err != nil {
 		return err
 	}
 	mgr.publish(c)
@@ -62,8 +65,11 @@ func (s standalone) apply(sc *host.Scope, c *change) error {
 	return nil
 }
 
-func (s standalone) delete(sc *host.Scope, _ *change) error {
-	mgr, leaving := s.mgr, s.mgr.topics.leavingTopics()
+func (s standalone) delete(sc *host.Scope, c *change) error {
+	mgr := s.mgr
+	// A topic that is kept has to close its ranges, which waits for the WAL and must not hold up the follow task.
+	mgr.deleteInTasks(c, isKept)
+	leaving := slices.DeleteFunc(slices.Clone(mgr.topics.leavingTopics()), isKept)
 	if len(leaving) == 0 {
 		return nil
 	}
@@ -78,7 +84,7 @@ func (s standalone) delete(sc *host.Scope, _ *change) error {
 		return err
 	}
 	return fanout.Each(sc, mgr.h, len(leaving), session.BulkCommands,
-		func(sc *host.Scope, i int) error { return mgr.confirmDeleted(sc, leaving[i].ID) })
+		func(sc *host.Scope, i int) error { return mgr.confirmDeleted(sc, leaving[i].ID, false) })
 }
 
 // clustered publishes first and does the rest in other tasks, because each step may wait for another broker or for
@@ -95,9 +101,9 @@ func (s clustered) continues(was *Assignment, v *metadata.Partition) (same, keep
 func (s clustered) apply(_ *host.Scope, c *change) error {
 	mgr := s.mgr
 	mgr.publish(c)
-	if len(c.gone) > 0 { // their offsets are hidden meanwhile, and the next coordinator drops any that commit later
+	if len(c.forgotten) > 0 { // their offsets are hidden meanwhile, and the next coordinator drops any that commit later
 		mgr.sup.Go("broker.forget", func(sc *host.Scope) error {
-			_ = mgr.forgetTopics(sc, c.gone...) // an error is the end of the broker
+			_ = mgr.forgetTopics(sc, c.forgotten...) // an error is the end of the broker
 			return nil
 		})
 	}
@@ -111,18 +117,23 @@ func (s clustered) apply(_ *host.Scope, c *change) error {
 }
 
 func (s clustered) delete(_ *host.Scope, c *change) error {
+	s.mgr.deleteInTasks(c, func(*Topic) bool { return true })
+	return nil
+}
+
+// deleteInTasks starts a task for each selected topic that is marked for deletion, and tells the tasks of a change.
+func (mgr *Manager) deleteInTasks(c *change, selected func(*Topic) bool) {
 	for _, t := range c.next {
-		if t.Deleting {
-			s.mgr.beginDeleting(t).announce(c.index)
+		if t.Deleting && selected(t) {
+			mgr.beginDeleting(t).announce(c.index)
 		}
 	}
 	for _, t := range c.gone {
-		if news := s.mgr.deleting[t.ID]; news != nil {
+		if news := mgr.deleting[t.ID]; news != nil {
 			news.announce(c.index)
-			delete(s.mgr.deleting, t.ID)
+			delete(mgr.deleting, t.ID)
 		}
 	}
-	return nil
 }
 
 func (mgr *Manager) publish(c *change) {

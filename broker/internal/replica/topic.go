@@ -22,6 +22,8 @@ type Topic struct {
 	Internal    bool // only brokers write it
 	Coordinator bool // it is Internal and holds the log of a state machine: its Kind is not Partitions
 	Deleting    bool
+	keep        bool              // its deletion can be undone
+	undeletes   uint32            // how often that has happened
 	expiring    bool              // its records have lifetimes; see Topics.SetLifetime
 	config      *topicConfig      // never written
 	Configs     []metadata.Config // as given by the creator

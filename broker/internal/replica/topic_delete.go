@@ -86,7 +86,7 @@ func (mgr *Manager) deleteTopic(sc *host.Scope, t *Topic, news *topicNews) error
 		if err := mgr.sealDeleted(sc, t); err != nil {
 			return err
 		}
-		d := mgr.deletion(t.ID)
+		d := mgr.deletion(t)
 		switch {
 		case d.gone:
 			return nil
@@ -97,7 +97,7 @@ func (mgr *Manager) deleteTopic(sc *host.Scope, t *Topic, news *topicNews) error
 		}
 		if d.ready && (d.first || mgr.h.Now() >= since.Add(deletingLate)) {
 			probe.Hit(probe.BrokerDeletedByOne)
-			err := mgr.confirmDeleted(sc, t.ID)
+			err := mgr.confirmDeleted(sc, t.ID, d.keep)
 			failing.TopicDelete.For(t.Name).Report(mgr.h.Log(), err)
 			if err != nil && sc.Err() == nil {
 				mgr.h.Log().Warn("waiting for the controllers", "to", "delete a topic", "topic", t.Name, "error", err)
@@ -115,7 +115,8 @@ func (mgr *Manager) sealDeleted(sc *host.Scope, t *Topic) error {
 	var owned []metadata.Partition
 	mgr.meta.Read(func(s *metadata.State) {
 		for i := range t.Partitions {
-			if v, _ := s.PartitionOf(t.Partitions[i].stream); mgr.leads(&v) {
+			// A later range is from after an undeletion. Sealing it at its start would lose its records.
+			if v, _ := s.PartitionOf(t.Partitions[i].stream); mgr.leads(&v) && v.LeaderEpoch == t.Partitions[i].LeaderEpoch {
 				owned = append(owned, v)
 			}
 		}
@@ -149,19 +150,22 @@ func (mgr *Manager) sealDeletedRange(sc *host.Scope, r *Replica, v *metadata.Par
 // deletion is how far the deletion of a topic has come.
 type deletion struct {
 	index uint64
-	gone  bool
+	gone  bool // it is complete, and may have been undone since
+	keep  bool // it can be undone
 	ready bool // no other broker leads a range, and this one has stopped appending
 	first bool // this broker is the first live one, and so proposes DeleteTopic without delay
 }
 
-func (mgr *Manager) deletion(id uuid.UUID) (d deletion) {
+func (mgr *Manager) deletion(marked *Topic) (d deletion) {
+	id := marked.ID
 	mgr.meta.Read(func(s *metadata.State) {
 		d.index, _ = s.Index()
 		t, there := s.Topic(id)
-		if !there {
+		if !there || t.Undeletes != marked.undeletes {
 			d.gone = true
 			return
 		}
+		d.keep = t.Keep
 		for i := range t.Streams {
 			if v, _ := s.Partition(id, int32(i)); v.Owned && (v.Owner != mgr.member.NodeID || v.OwnerEpoch != mgr.member.Epoch) {
 				return
@@ -173,9 +177,11 @@ func (mgr *Manager) deletion(id uuid.UUID) (d deletion) {
 }
 
 // confirmDeleted tells the controller that this broker appends no more to a topic marked as deleting.
-func (mgr *Manager) confirmDeleted(sc *host.Scope, id uuid.UUID) error {
-	confirmed := []*metadatapb.Confirmation{{Broker: mgr.member.NodeID, Epoch: mgr.member.Epoch}}
-	del := &metadatapb.DeleteTopic{Id: id[:], Confirmed: confirmed}
+func (mgr *Manager) confirmDeleted(sc *host.Scope, id uuid.UUID, keep bool) error {
+	del := &metadatapb.DeleteTopic{Id: id[:]}
+	if !keep { // otherwise a late command could confirm the next deletion of the same topic
+		del.Confirmed = []*metadatapb.Confirmation{{Broker: mgr.member.NodeID, Epoch: mgr.member.Epoch}}
+	}
 	window.Enter(mgr.h, window.TopicEmptied)
 	_, err := mgr.member.ProposeBulk(sc, metadata.NewCommand(del))
 	return err

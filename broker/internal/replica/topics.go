@@ -159,6 +159,15 @@ func (ts *Topics) PendingID(name string) (id uuid.UUID, found bool) {
 	return id, found
 }
 
+// IsRetained reports whether the metadata has a topic whose data stays: it is live, or its deletion can be undone.
+func (ts *Topics) IsRetained(id uuid.UUID) (retained bool) {
+	ts.meta.Read(func(s *metadata.State) {
+		t, stored := s.StoredTopic(id)
+		retained = stored && (!t.Deleting || t.Keep)
+	})
+	return retained
+}
+
 // install shows requests the topics that have changed, and hides those that are gone.
 func (ts *Topics) install(next, gone []*Topic, index uint64) {
 	ts.mu.Lock()

@@ -144,7 +144,7 @@ func (own *Storage) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*
 		return nil, fmt.Errorf("acquire the fence of WAL %s: %w", w.ID, err)
 	}
 	cfg := wal.Config{Capacity: int64(w.Capacity), Slabs: own.cfg.Slabs, Fence: own.fence.Check,
-		Dead: own.walDied, Heads: batch.MarkerSize, Lease: own.member.LeaseCheck(),
+		Dead: own.walDied, Heads: batch.MarkerSize, Lease: own.beforeAcknowledging(),
 		Index: own.member.Failover(), Committed: startReporter(own), Commit: own.cfg.WALCommit}
 	if w.State == metadatapb.WalState_WAL_STATE_FRESH {
 		id := wal.Identity{Cluster: own.member.ClusterID, Volume: w.Volume, WAL: own.WALID,

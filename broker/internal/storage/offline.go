@@ -17,17 +17,9 @@ const offlineManifestBytes = 32 << 20
 func NewOfflineEngine(h host.Host, cfg stream.Config, store objectstore.Store, s *metadata.State) *stream.Engine {
 	cluster, _ := s.Cluster()
 	return stream.NewOfflineEngine(h, cfg, store, &catalog{
-		meta: fixedState{state: s}, cluster: cluster, manifests: manifest.NewReader(h, store, cluster, offlineManifestBytes),
+		meta: metadata.Fixed(s), cluster: cluster, manifests: manifest.NewReader(h, store, cluster, offlineManifestBytes),
 	})
 }
-
-// fixedState implements what reads ask of a metadata.Service.
-type fixedState struct {
-	metadata.Service
-	state *metadata.State
-}
-
-func (f fixedState) Read(fn func(*metadata.State)) { fn(f.state) }
 
 // WriterID returns the identity that a broker epoch stamps on its objects.
 func WriterID(cluster uuid.UUID, broker int32, epoch int64) (id stream.WriterID) {

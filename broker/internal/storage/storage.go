@@ -75,6 +75,7 @@ type Streams interface {
 type Storage struct {
 	Handovers *Handovers
 	Scrubber  *scrub.Scrubber
+	Pause     Pause
 
 	readBack atomic.Int64 // see ReadBackBytes
 	Repairs  Repairs
@@ -148,6 +149,7 @@ func New(
 	own.volumes.mu.Init(h)
 	own.recoveries.mu.Init(h)
 	own.keys.init(h)
+	own.Pause.init(h)
 	own.stall.init(own)
 	own.peers = &peers{
 		h: h, member: member, meta: meta, storage: own, held: held, handovers: own.Handovers, reads: newReadLimiter(h),
@@ -215,6 +217,12 @@ func (own *Storage) CheckReady() error {
 		return peer.Refuse(peer.CodeNotReady, "broker %d is not serving requests", own.member.NodeID)
 	}
 	return nil
+}
+
+// StoreIsFull reports whether this broker's uploads wait for space in the object store.
+func (own *Storage) StoreIsFull() bool {
+	vital := own.vital.Load()
+	return vital != nil && vital.engine != nil && vital.engine.Stats().StoreFull
 }
 
 // Unreadable reports whether an opening failed because of the stream's own bytes, or because the stream is

@@ -2,15 +2,19 @@ package txncoord
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
+	"uuid"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/host"
@@ -59,6 +63,16 @@ type markerJob struct {
 	inDoubt   bool // the partition lost offsets and refused the commit marker, so it is sent an abort
 	failures  int
 	retryAt   host.Time
+}
+
+// due returns the marker that the partition is to get next.
+func (j *markerJob) due() partition.Marker {
+	m := j.marker
+	if j.isEarlier {
+		m = j.earlier.Marker(j.marker.CoordinatorEpoch)
+	}
+	m.Commit = m.Commit && !j.inDoubt
+	return m
 }
 
 // brokerQueue holds the markers for one broker.
@@ -209,11 +223,7 @@ func (s *markerSender) take(q *brokerQueue) (batch []markerJob) {
 func (s *markerSender) call(sc *host.Scope, broker int32, batch []markerJob) (errs []error) {
 	request := make([]byte, 0, len(batch)*markerBytes)
 	for _, j := range batch {
-		w := markerWrite{j.target, j.marker}
-		if j.isEarlier {
-			w.marker = j.earlier.Marker(j.marker.CoordinatorEpoch)
-		}
-		w.marker.Commit = w.marker.Commit && !j.inDoubt
+		w := markerWrite{j.target, j.due()}
 		request = w.appendTo(request)
 	}
 	response, err := s.Member.Call(sc, callsite.TxnMarker, s.h.Now().Add(markerCallMax), broker, s.endpoint(), request)
@@ -228,20 +238,43 @@ func (s *markerSender) call(sc *host.Scope, broker int32, batch []markerJob) (er
 
 // skipDeleted handles markers without a known leader. A marker's result is nil, which counts as written, if its topic
 // is deleted or a restore has dropped its partition. The others get an error and are retried. It refreshes metadata
-// first, because another broker may have enrolled a topic that this one does not know yet.
+// first, because another broker may have enrolled a topic that this one does not know yet. If the topic can be
+// undeleted, the marker counts as written only once the metadata keeps it (rule 126).
 func (s *markerSender) skipDeleted(sc *host.Scope, batch []markerJob) []error {
 	errs := slices.Repeat([]error{replica.ErrNotLeader}, len(batch))
 	if _, err := s.Member.SyncUntil(sc, s.h.Now().Add(markerCallMax)); err != nil {
 		return errs
 	}
+	kept := map[uuid.UUID][]int{} // by topic, the positions in batch
 	s.Member.Meta.Read(func(state *metadata.State) {
 		for i, j := range batch {
-			if t, exists := state.Topic(j.target.Topic); !exists || t.Deleting || int(j.target.Index) >= len(t.Streams) {
+			t, exists := state.StoredTopic(j.target.Topic)
+			if !exists || t.Deleting && !t.Keep || int(j.target.Index) >= len(t.Streams) {
 				errs[i] = nil
+			} else if t.Deleting {
+				kept[t.ID] = append(kept[t.ID], i)
 			}
 		}
 	})
+	for _, topic := range slices.SortedFunc(maps.Keys(kept), uuid.UUID.Compare) {
+		cmd := &metadatapb.KeepMarkers{Id: topic[:]}
+		for _, i := range kept[topic] {
+			cmd.Markers = append(cmd.Markers, replica.KeptMarker(batch[i].target.Index, batch[i].due()))
+		}
+		err := s.keep(sc, cmd)
+		for _, i := range kept[topic] {
+			errs[i] = err
+		}
+	}
 	return errs
+}
+
+// keep fails if the topic was undeleted meanwhile. The markers then go to the leaders of its partitions.
+func (s *markerSender) keep(sc *host.Scope, cmd *metadatapb.KeepMarkers) error {
+	sc, cancel := sc.Child(s.h.Now().Add(markerCallMax))
+	defer cancel()
+	_, err := session.Propose(sc, s.Member.Meta, "keep the markers of a deleted topic", metadata.NewCommand(cmd))
+	return err
 }
 
 // settle handles the outcome of one marker: it schedules a retry, or completes the transaction after its last marker.

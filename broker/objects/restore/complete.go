@@ -44,18 +44,6 @@ func (l *listing) lacksUpload(b metadata.Broker, settled func(metadata.ObjectID)
 	return false
 }
 
-// settledIn returns a function that reports whether s has an object's commit, or rules it out.
-func settledIn(s *metadata.State) func(metadata.ObjectID) bool {
-	destroyed := map[metadata.ObjectID]bool{}
-	for _, d := range s.Destroyed() {
-		destroyed[d.ID] = true
-	}
-	return func(id metadata.ObjectID) bool {
-		_, _, live := s.Object(id)
-		return live || destroyed[id] || s.Untracked(id)
-	}
-}
-
 // uploadsReach reports whether the listed uploads hold all that was trimmed from a WAL, so that it does not matter if
 // the store has lost later ones. oldest is the result of oldestEntries for that WAL.
 //
@@ -107,9 +95,8 @@ func (r *run) hasAllUploads() bool {
 	if r.damaged || r.ranEpoch > r.base.Progress().Epoch {
 		return false
 	}
-	settled := settledIn(r.base)
 	return !slices.ContainsFunc(r.base.Brokers(), func(b metadata.Broker) bool {
-		return b.Live && r.listing.lacksUpload(b, settled)
+		return b.Live && r.listing.lacksUpload(b, r.base.Settled)
 	})
 }
 
@@ -122,8 +109,9 @@ func (r *run) consistent() bool {
 			writers++
 		}
 	}
-	// Any one suffices: a clean stop with nothing missing, WALs with every record, or a single WAL with all its uploads.
-	return r.Clean && !r.damaged || r.Whole || r.hasAllUploads() && writers == 1
+	// Any one suffices: a backup, a clean stop with nothing missing, WALs with every record, or a single WAL with all its
+	// uploads.
+	return r.ofBackup || r.Clean && !r.damaged || r.Whole || r.hasAllUploads() && writers == 1
 }
 
 // walsAreWhole reports whether every acknowledged record is in an object or in an object WAL that was read (rule 51).

@@ -35,6 +35,8 @@ type Result struct {
 	Warnings []string // for the operator
 	Whole    bool     // after an unclean stop, the object WALs had every acknowledged record that was not uploaded
 	Transactions
+	// BackupTime is when the backup was taken that the restore started from, if it did. The caller of RunBackup sets it.
+	BackupTime time.Time
 }
 
 // run is one restore, in the task that calls Run. Its steps have a fixed order (rule 51). It claims a broker epoch
@@ -51,6 +53,7 @@ type run struct {
 	// abandoned has the epochs of earlier restores that failed before they stored their snapshot.
 	abandoned map[int64]bool
 	listing   listing
+	ofBackup  bool // base is a backup (rule 124), which needs neither WALs nor later objects
 	damaged   bool // a snapshot, an object or a part of a WAL is missing or corrupt
 	end       EndFunc
 	wals      []*objectwal.Log          // the object WALs that were read; Run closes them
@@ -65,28 +68,44 @@ type run struct {
 
 // Run restores the cluster of stores.Data for the node with the given disk. From then on earlier data directories are
 // refused.
-func Run(sc *host.Scope, stores *bucket.WALStores, disk uuid.UUID, end EndFunc) (_ Result, err error) {
-	b := stores.Data
+func Run(sc *host.Scope, stores *bucket.WALStores, disk uuid.UUID, end EndFunc) (Result, error) {
+	r := newRun(stores.Data, disk, end)
+	r.walStores = stores
+	return r.finish(sc, r.load, r.findWALStores, r.findZonalStores, r.fence, r.warnIfRepeated, r.salvage, r.findEnds)
+}
+
+// RunBackup is Run for the state of a backup whose objects have been copied to b. The original cluster may have gone
+// on, so offsets and epochs jump as after a crash.
+func RunBackup(sc *host.Scope, b bucket.Bucket, backup *metadata.State, disk uuid.UUID, end EndFunc) (Result, error) {
+	r := newRun(b, disk, end)
+	r.base = backup
+	r.ofBackup = true
+	return r.finish(sc, r.fence, r.salvage)
+}
+
+func newRun(b bucket.Bucket, disk uuid.UUID, end EndFunc) *run {
 	r := &run{
-		Bucket: b, walStores: stores, found: metadata.Salvage{Disk: disk}, end: end,
+		Bucket: b, found: metadata.Salvage{Disk: disk}, end: end,
 		abandoned: map[int64]bool{}, pending: map[rangeID]*pendingRange{},
 	}
 	b.Host.Secret(r.found.Nonce[:])
 	r.found.Nonce = metadata.VerifiedNonce(b.Cluster, r.found.Nonce)
+	return r
+}
+
+// finish takes the steps that find out what there is, and then rebuilds the metadata and stores it.
+func (r *run) finish(sc *host.Scope, steps ...func(*host.Scope) error) (_ Result, err error) {
 	defer func() {
 		for _, log := range r.wals {
 			err = errors.Join(err, log.Close(sc))
 		}
 	}()
-	steps := []func(*host.Scope) error{
-		r.load, r.findWALStores, r.findZonalStores, r.fence, r.warnIfRepeated, r.salvage, r.findEnds,
-	}
 	for _, step := range steps {
 		if err := step(sc); err != nil {
 			return Result{}, err
 		}
 	}
-	r.Whole = !r.Clean && r.walsAreWhole()
+	r.Whole = !r.Clean && !r.ofBackup && r.walsAreWhole()
 	r.found.Whole, r.found.Epoch = r.Whole, max(r.found.Epoch, r.ranEpoch)+skippedEpochs
 	// The claim comes before the objects that end transactions, whose keys have its epoch.
 	for _, step := range []func(*host.Scope) error{r.rebuild, r.claim, r.endTransactions} {
@@ -102,7 +121,7 @@ func Run(sc *host.Scope, stores *bucket.WALStores, disk uuid.UUID, end EndFunc) 
 // these losses again, so the operator would never learn of them if this restore failed before it returned.
 func (r *run) logLosses() {
 	log := r.Host.Log()
-	if !r.Clean {
+	if !r.Clean && !r.ofBackup {
 		log.Warn("the cluster did not stop cleanly, so its last changes may be missing", "object_wals_whole", r.Whole)
 	}
 	for _, warning := range r.Warnings {
@@ -241,7 +260,7 @@ func (r *run) findEnds(sc *host.Scope) error {
 		return nil
 	}
 	r.found.Ends = map[uint64]int64{}
-	for _, t := range s.Topics() {
+	for _, t := range s.StoredTopics() {
 		for _, id := range t.Streams {
 			p, _ := s.PartitionOf(id)
 			w, _ := s.WAL(p.WAL)

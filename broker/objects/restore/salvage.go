@@ -58,6 +58,9 @@ func (r *run) salvage(sc *host.Scope) error {
 		r.warnf("%d objects of the snapshot are gone: retention or a topic deletion removed them later, or the store "+
 			"lost them. Transactions with records in lost objects are partial", len(inv.missing))
 	}
+	if r.ofBackup { // any other object is left from the restore of another backup, and is not of this moment
+		return nil
+	}
 	// Destroyed objects only await deletion. Checking them takes them and their descendants out of inv.unreferenced, so
 	// that they are not mistaken for new uploads.
 	for _, d := range r.base.Destroyed() {

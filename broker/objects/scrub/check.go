@@ -147,3 +147,17 @@ func withExtents(l metadata.Loss, extents []metadata.Extent) metadata.Loss {
 	})
 	return l
 }
+
+// Harms reports whether the damage of an object makes any record of the metadata unreadable. It does not if those
+// records have expired, or an operator has accepted their loss. path leads from a root through manifests to the object.
+func (s *Scrubber) Harms(sc *host.Scope, path []manifest.Child) (bool, error) {
+	var live []metadata.Extent
+	s.cfg.Meta.Read(func(state *metadata.State) { live = state.ExtentsIn(path[0].ID) })
+	live, err := manifest.NewReader(s.cfg.Host, s.cfg.Store, s.cluster(), searchCacheBytes).Descend(sc, path, live)
+	if err != nil || len(live) == 0 {
+		return false, err
+	}
+	last := path[len(path)-1]
+	l, err := s.check(sc, withExtents(metadata.Loss{Object: last.ID, Size: last.Size, Manifest: last.Manifest}, live))
+	return len(l.Extents) > 0, err
+}

@@ -40,6 +40,7 @@ const (
 	EntityKind_ENTITY_KIND_BINDING  EntityKind = 12 // format 7: one binding of an AMQP exchange
 	EntityKind_ENTITY_KIND_VHOST    EntityKind = 13 // format 7: an AMQP virtual host
 	EntityKind_ENTITY_KIND_POLICY   EntityKind = 14 // format 8: an AMQP policy
+	EntityKind_ENTITY_KIND_BACKUP   EntityKind = 15 // format 10: a running backup's hold on objects
 )
 
 // Enum value maps for EntityKind.
@@ -57,6 +58,7 @@ var (
 		12: "ENTITY_KIND_BINDING",
 		13: "ENTITY_KIND_VHOST",
 		14: "ENTITY_KIND_POLICY",
+		15: "ENTITY_KIND_BACKUP",
 	}
 	EntityKind_value = map[string]int32{
 		"ENTITY_KIND_NONE":     0,
@@ -71,6 +73,7 @@ var (
 		"ENTITY_KIND_BINDING":  12,
 		"ENTITY_KIND_VHOST":    13,
 		"ENTITY_KIND_POLICY":   14,
+		"ENTITY_KIND_BACKUP":   15,
 	}
 )
 
@@ -639,6 +642,9 @@ type Command struct {
 	//	*Command_SetZonalStores
 	//	*Command_AlterImports
 	//	*Command_AlterRanges
+	//	*Command_UndeleteTopic
+	//	*Command_PurgeTopic
+	//	*Command_KeepMarkers
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1125,6 +1131,33 @@ func (x *Command) GetAlterRanges() *AlterRanges {
 	return nil
 }
 
+func (x *Command) GetUndeleteTopic() *UndeleteTopic {
+	if x != nil {
+		if x, ok := x.Body.(*Command_UndeleteTopic); ok {
+			return x.UndeleteTopic
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPurgeTopic() *PurgeTopic {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PurgeTopic); ok {
+			return x.PurgeTopic
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetKeepMarkers() *KeepMarkers {
+	if x != nil {
+		if x, ok := x.Body.(*Command_KeepMarkers); ok {
+			return x.KeepMarkers
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1323,6 +1356,19 @@ type Command_AlterRanges struct {
 	AlterRanges *AlterRanges `protobuf:"bytes,122,opt,name=alter_ranges,json=alterRanges,proto3,oneof"`
 }
 
+type Command_UndeleteTopic struct {
+	// From here on format 10.
+	UndeleteTopic *UndeleteTopic `protobuf:"bytes,130,opt,name=undelete_topic,json=undeleteTopic,proto3,oneof"`
+}
+
+type Command_PurgeTopic struct {
+	PurgeTopic *PurgeTopic `protobuf:"bytes,131,opt,name=purge_topic,json=purgeTopic,proto3,oneof"`
+}
+
+type Command_KeepMarkers struct {
+	KeepMarkers *KeepMarkers `protobuf:"bytes,132,opt,name=keep_markers,json=keepMarkers,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1416,6 +1462,12 @@ func (*Command_SetZonalStores) isCommand_Body() {}
 func (*Command_AlterImports) isCommand_Body() {}
 
 func (*Command_AlterRanges) isCommand_Body() {}
+
+func (*Command_UndeleteTopic) isCommand_Body() {}
+
+func (*Command_PurgeTopic) isCommand_Body() {}
+
+func (*Command_KeepMarkers) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4133,6 +4185,7 @@ func (x *TopicReplicas) GetReplicas() *Replicas {
 type MarkDeleting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Keep          bool                   `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"` // format 10: the topic can be undeleted until it is purged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4174,6 +4227,341 @@ func (x *MarkDeleting) GetId() []byte {
 	return nil
 }
 
+func (x *MarkDeleting) GetKeep() bool {
+	if x != nil {
+		return x.Keep
+	}
+	return false
+}
+
+// UndeleteTopic makes a deleted topic visible again, and opens its partitions.
+type UndeleteTopic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Undeletes     uint32                 `protobuf:"varint,2,opt,name=undeletes,proto3" json:"undeletes,omitempty"` // how often the topic was undeleted before; this names the deletion
+	Limit         *PartitionLimit        `protobuf:"bytes,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndeleteTopic) Reset() {
+	*x = UndeleteTopic{}
+	mi := &file_metadata_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndeleteTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndeleteTopic) ProtoMessage() {}
+
+func (x *UndeleteTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndeleteTopic.ProtoReflect.Descriptor instead.
+func (*UndeleteTopic) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *UndeleteTopic) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *UndeleteTopic) GetUndeletes() uint32 {
+	if x != nil {
+		return x.Undeletes
+	}
+	return 0
+}
+
+func (x *UndeleteTopic) GetLimit() *PartitionLimit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+// PurgeTopic removes a deleted topic. If the topic is still being deleted, DeleteTopic will remove it.
+type PurgeTopic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Undeletes     uint32                 `protobuf:"varint,2,opt,name=undeletes,proto3" json:"undeletes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeTopic) Reset() {
+	*x = PurgeTopic{}
+	mi := &file_metadata_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeTopic) ProtoMessage() {}
+
+func (x *PurgeTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeTopic.ProtoReflect.Descriptor instead.
+func (*PurgeTopic) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *PurgeTopic) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *PurgeTopic) GetUndeletes() uint32 {
+	if x != nil {
+		return x.Undeletes
+	}
+	return 0
+}
+
+// KeepMarkers stores transaction markers for a topic that is deleted, or being deleted, and may be undeleted.
+type KeepMarkers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Markers       []*KeptMarker          `protobuf:"bytes,2,rep,name=markers,proto3" json:"markers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepMarkers) Reset() {
+	*x = KeepMarkers{}
+	mi := &file_metadata_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepMarkers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepMarkers) ProtoMessage() {}
+
+func (x *KeepMarkers) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepMarkers.ProtoReflect.Descriptor instead.
+func (*KeepMarkers) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *KeepMarkers) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *KeepMarkers) GetMarkers() []*KeptMarker {
+	if x != nil {
+		return x.Markers
+	}
+	return nil
+}
+
+type KeptMarker struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Partition        int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	ProducerId       int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	ProducerEpoch    int32                  `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
+	Commit           bool                   `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`
+	CoordinatorEpoch int32                  `protobuf:"varint,5,opt,name=coordinator_epoch,json=coordinatorEpoch,proto3" json:"coordinator_epoch,omitempty"`
+	Ordinal          int64                  `protobuf:"varint,6,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *KeptMarker) Reset() {
+	*x = KeptMarker{}
+	mi := &file_metadata_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptMarker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptMarker) ProtoMessage() {}
+
+func (x *KeptMarker) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptMarker.ProtoReflect.Descriptor instead.
+func (*KeptMarker) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *KeptMarker) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *KeptMarker) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *KeptMarker) GetProducerEpoch() int32 {
+	if x != nil {
+		return x.ProducerEpoch
+	}
+	return 0
+}
+
+func (x *KeptMarker) GetCommit() bool {
+	if x != nil {
+		return x.Commit
+	}
+	return false
+}
+
+func (x *KeptMarker) GetCoordinatorEpoch() int32 {
+	if x != nil {
+		return x.CoordinatorEpoch
+	}
+	return 0
+}
+
+func (x *KeptMarker) GetOrdinal() int64 {
+	if x != nil {
+		return x.Ordinal
+	}
+	return 0
+}
+
+// Retained is what a topic needs to be undeleted.
+type Retained struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keep          bool                   `protobuf:"varint,1,opt,name=keep,proto3" json:"keep,omitempty"`       // it is being deleted or is deleted, and is not purged
+	Deleted       bool                   `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"` // its name is free
+	DeletedMs     int64                  `protobuf:"varint,3,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"`
+	Undeletes     uint32                 `protobuf:"varint,4,opt,name=undeletes,proto3" json:"undeletes,omitempty"`
+	Markers       []*KeptMarker          `protobuf:"bytes,5,rep,name=markers,proto3" json:"markers,omitempty"` // by partition, producer id and ordinal
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retained) Reset() {
+	*x = Retained{}
+	mi := &file_metadata_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retained) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retained) ProtoMessage() {}
+
+func (x *Retained) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retained.ProtoReflect.Descriptor instead.
+func (*Retained) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Retained) GetKeep() bool {
+	if x != nil {
+		return x.Keep
+	}
+	return false
+}
+
+func (x *Retained) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *Retained) GetDeletedMs() int64 {
+	if x != nil {
+		return x.DeletedMs
+	}
+	return 0
+}
+
+func (x *Retained) GetUndeletes() uint32 {
+	if x != nil {
+		return x.Undeletes
+	}
+	return 0
+}
+
+func (x *Retained) GetMarkers() []*KeptMarker {
+	if x != nil {
+		return x.Markers
+	}
+	return nil
+}
+
 type Confirmation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Broker        int32                  `protobuf:"varint,1,opt,name=broker,proto3" json:"broker,omitempty"`
@@ -4184,7 +4572,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4584,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4597,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{41}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Confirmation) GetBroker() int32 {
@@ -4236,7 +4624,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4636,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4649,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{42}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeleteTopic) GetId() []byte {
@@ -4287,7 +4675,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4299,7 +4687,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4312,7 +4700,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{43}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Forget) GetObjects() []*ObjectID {
@@ -4332,7 +4720,7 @@ type ReleaseWal struct {
 
 func (x *ReleaseWal) Reset() {
 	*x = ReleaseWal{}
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4344,7 +4732,7 @@ func (x *ReleaseWal) String() string {
 func (*ReleaseWal) ProtoMessage() {}
 
 func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4357,7 +4745,7 @@ func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseWal.ProtoReflect.Descriptor instead.
 func (*ReleaseWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{44}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReleaseWal) GetWal() []byte {
@@ -4385,7 +4773,7 @@ type AbandonWal struct {
 
 func (x *AbandonWal) Reset() {
 	*x = AbandonWal{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4785,7 @@ func (x *AbandonWal) String() string {
 func (*AbandonWal) ProtoMessage() {}
 
 func (x *AbandonWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4798,7 @@ func (x *AbandonWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonWal.ProtoReflect.Descriptor instead.
 func (*AbandonWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AbandonWal) GetWal() []byte {
@@ -4439,7 +4827,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4839,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4852,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AllocateProducerIds) GetBroker() int32 {
@@ -4509,7 +4897,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4521,7 +4909,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4534,7 +4922,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BeginMove) GetStream() uint64 {
@@ -4577,7 +4965,7 @@ type SetPins struct {
 
 func (x *SetPins) Reset() {
 	*x = SetPins{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4589,7 +4977,7 @@ func (x *SetPins) String() string {
 func (*SetPins) ProtoMessage() {}
 
 func (x *SetPins) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4602,7 +4990,7 @@ func (x *SetPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPins.ProtoReflect.Descriptor instead.
 func (*SetPins) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetPins) GetTopic() string {
@@ -4638,7 +5026,7 @@ type AssignNodeId struct {
 
 func (x *AssignNodeId) Reset() {
 	*x = AssignNodeId{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4650,7 +5038,7 @@ func (x *AssignNodeId) String() string {
 func (*AssignNodeId) ProtoMessage() {}
 
 func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +5051,7 @@ func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignNodeId.ProtoReflect.Descriptor instead.
 func (*AssignNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AssignNodeId) GetNonce() []byte {
@@ -4698,7 +5086,7 @@ type ReleaseNodeId struct {
 
 func (x *ReleaseNodeId) Reset() {
 	*x = ReleaseNodeId{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4710,7 +5098,7 @@ func (x *ReleaseNodeId) String() string {
 func (*ReleaseNodeId) ProtoMessage() {}
 
 func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4723,7 +5111,7 @@ func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseNodeId.ProtoReflect.Descriptor instead.
 func (*ReleaseNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReleaseNodeId) GetId() int32 {
@@ -4751,7 +5139,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +5151,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +5164,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Drain) GetBroker() int32 {
@@ -4804,7 +5192,7 @@ type Deregister struct {
 
 func (x *Deregister) Reset() {
 	*x = Deregister{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4816,7 +5204,7 @@ func (x *Deregister) String() string {
 func (*Deregister) ProtoMessage() {}
 
 func (x *Deregister) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4829,7 +5217,7 @@ func (x *Deregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deregister.ProtoReflect.Descriptor instead.
 func (*Deregister) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Deregister) GetBroker() int32 {
@@ -4857,7 +5245,7 @@ type ForgetWal struct {
 
 func (x *ForgetWal) Reset() {
 	*x = ForgetWal{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4869,7 +5257,7 @@ func (x *ForgetWal) String() string {
 func (*ForgetWal) ProtoMessage() {}
 
 func (x *ForgetWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4882,7 +5270,7 @@ func (x *ForgetWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetWal.ProtoReflect.Descriptor instead.
 func (*ForgetWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ForgetWal) GetWal() []byte {
@@ -4910,7 +5298,7 @@ type ForgetBroker struct {
 
 func (x *ForgetBroker) Reset() {
 	*x = ForgetBroker{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4922,7 +5310,7 @@ func (x *ForgetBroker) String() string {
 func (*ForgetBroker) ProtoMessage() {}
 
 func (x *ForgetBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4935,7 +5323,7 @@ func (x *ForgetBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetBroker.ProtoReflect.Descriptor instead.
 func (*ForgetBroker) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ForgetBroker) GetBroker() int32 {
@@ -4962,7 +5350,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4974,7 +5362,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4987,7 +5375,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -5013,7 +5401,7 @@ type MergedObject struct {
 
 func (x *MergedObject) Reset() {
 	*x = MergedObject{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5413,7 @@ func (x *MergedObject) String() string {
 func (*MergedObject) ProtoMessage() {}
 
 func (x *MergedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5426,7 @@ func (x *MergedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedObject.ProtoReflect.Descriptor instead.
 func (*MergedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MergedObject) GetSeq() uint64 {
@@ -5102,7 +5490,7 @@ type ReleasedObject struct {
 
 func (x *ReleasedObject) Reset() {
 	*x = ReleasedObject{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5114,7 +5502,7 @@ func (x *ReleasedObject) String() string {
 func (*ReleasedObject) ProtoMessage() {}
 
 func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5127,7 +5515,7 @@ func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedObject.ProtoReflect.Descriptor instead.
 func (*ReleasedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReleasedObject) GetId() *ObjectID {
@@ -5169,7 +5557,7 @@ type ReplaceObjects struct {
 
 func (x *ReplaceObjects) Reset() {
 	*x = ReplaceObjects{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5569,7 @@ func (x *ReplaceObjects) String() string {
 func (*ReplaceObjects) ProtoMessage() {}
 
 func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5582,7 @@ func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceObjects.ProtoReflect.Descriptor instead.
 func (*ReplaceObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReplaceObjects) GetBroker() int32 {
@@ -5273,7 +5661,7 @@ type CompactStreams struct {
 
 func (x *CompactStreams) Reset() {
 	*x = CompactStreams{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5285,7 +5673,7 @@ func (x *CompactStreams) String() string {
 func (*CompactStreams) ProtoMessage() {}
 
 func (x *CompactStreams) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5298,7 +5686,7 @@ func (x *CompactStreams) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactStreams.ProtoReflect.Descriptor instead.
 func (*CompactStreams) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CompactStreams) GetBroker() int32 {
@@ -5348,7 +5736,7 @@ type CompactedStream struct {
 
 func (x *CompactedStream) Reset() {
 	*x = CompactedStream{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5748,7 @@ func (x *CompactedStream) String() string {
 func (*CompactedStream) ProtoMessage() {}
 
 func (x *CompactedStream) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5761,7 @@ func (x *CompactedStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedStream.ProtoReflect.Descriptor instead.
 func (*CompactedStream) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CompactedStream) GetStream() uint64 {
@@ -5469,7 +5857,7 @@ type CompactionStep struct {
 
 func (x *CompactionStep) Reset() {
 	*x = CompactionStep{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5481,7 +5869,7 @@ func (x *CompactionStep) String() string {
 func (*CompactionStep) ProtoMessage() {}
 
 func (x *CompactionStep) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5494,7 +5882,7 @@ func (x *CompactionStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStep.ProtoReflect.Descriptor instead.
 func (*CompactionStep) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CompactionStep) GetRanges() []*ReplacedRange {
@@ -5552,7 +5940,7 @@ type ReplacedRange struct {
 
 func (x *ReplacedRange) Reset() {
 	*x = ReplacedRange{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5564,7 +5952,7 @@ func (x *ReplacedRange) String() string {
 func (*ReplacedRange) ProtoMessage() {}
 
 func (x *ReplacedRange) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5577,7 +5965,7 @@ func (x *ReplacedRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplacedRange.ProtoReflect.Descriptor instead.
 func (*ReplacedRange) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReplacedRange) GetStart() int64 {
@@ -5622,7 +6010,7 @@ type CompactedRun struct {
 
 func (x *CompactedRun) Reset() {
 	*x = CompactedRun{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +6022,7 @@ func (x *CompactedRun) String() string {
 func (*CompactedRun) ProtoMessage() {}
 
 func (x *CompactedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +6035,7 @@ func (x *CompactedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedRun.ProtoReflect.Descriptor instead.
 func (*CompactedRun) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CompactedRun) GetOutput() uint32 {
@@ -5702,7 +6090,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5714,7 +6102,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5727,7 +6115,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -5754,7 +6142,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5766,7 +6154,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5779,7 +6167,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -5800,7 +6188,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +6200,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +6213,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RecordBackup) GetIndex() uint64 {
@@ -5854,7 +6242,7 @@ type RecordLoss struct {
 
 func (x *RecordLoss) Reset() {
 	*x = RecordLoss{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +6254,7 @@ func (x *RecordLoss) String() string {
 func (*RecordLoss) ProtoMessage() {}
 
 func (x *RecordLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +6267,7 @@ func (x *RecordLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLoss.ProtoReflect.Descriptor instead.
 func (*RecordLoss) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RecordLoss) GetLoss() *LostObject {
@@ -5908,7 +6296,7 @@ type RequestAcceptance struct {
 
 func (x *RequestAcceptance) Reset() {
 	*x = RequestAcceptance{}
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5920,7 +6308,7 @@ func (x *RequestAcceptance) String() string {
 func (*RequestAcceptance) ProtoMessage() {}
 
 func (x *RequestAcceptance) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5933,7 +6321,7 @@ func (x *RequestAcceptance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestAcceptance.ProtoReflect.Descriptor instead.
 func (*RequestAcceptance) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{68}
+	return file_metadata_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RequestAcceptance) GetObjects() []*ObjectID {
@@ -5971,7 +6359,7 @@ type LostObject struct {
 
 func (x *LostObject) Reset() {
 	*x = LostObject{}
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5983,7 +6371,7 @@ func (x *LostObject) String() string {
 func (*LostObject) ProtoMessage() {}
 
 func (x *LostObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5996,7 +6384,7 @@ func (x *LostObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostObject.ProtoReflect.Descriptor instead.
 func (*LostObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{69}
+	return file_metadata_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LostObject) GetId() *ObjectID {
@@ -6056,7 +6444,7 @@ type LostExtent struct {
 
 func (x *LostExtent) Reset() {
 	*x = LostExtent{}
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6456,7 @@ func (x *LostExtent) String() string {
 func (*LostExtent) ProtoMessage() {}
 
 func (x *LostExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6469,7 @@ func (x *LostExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostExtent.ProtoReflect.Descriptor instead.
 func (*LostExtent) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{70}
+	return file_metadata_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *LostExtent) GetStream() uint64 {
@@ -6151,7 +6539,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6163,7 +6551,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6176,7 +6564,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{71}
+	return file_metadata_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -6385,7 +6773,7 @@ type NodeIdResult struct {
 
 func (x *NodeIdResult) Reset() {
 	*x = NodeIdResult{}
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6397,7 +6785,7 @@ func (x *NodeIdResult) String() string {
 func (*NodeIdResult) ProtoMessage() {}
 
 func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6410,7 +6798,7 @@ func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdResult.ProtoReflect.Descriptor instead.
 func (*NodeIdResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{72}
+	return file_metadata_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *NodeIdResult) GetId() int32 {
@@ -6429,7 +6817,7 @@ type PinsResult struct {
 
 func (x *PinsResult) Reset() {
 	*x = PinsResult{}
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6441,7 +6829,7 @@ func (x *PinsResult) String() string {
 func (*PinsResult) ProtoMessage() {}
 
 func (x *PinsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6454,7 +6842,7 @@ func (x *PinsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinsResult.ProtoReflect.Descriptor instead.
 func (*PinsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{73}
+	return file_metadata_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PinsResult) GetChanged() int32 {
@@ -6475,7 +6863,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +6875,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +6888,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{74}
+	return file_metadata_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -6534,7 +6922,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6546,7 +6934,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6559,7 +6947,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{75}
+	return file_metadata_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -6589,7 +6977,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6601,7 +6989,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6614,7 +7002,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{76}
+	return file_metadata_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -6666,7 +7054,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6678,7 +7066,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6691,7 +7079,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{77}
+	return file_metadata_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -6746,7 +7134,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6758,7 +7146,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6771,7 +7159,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{78}
+	return file_metadata_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -6797,7 +7185,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +7197,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +7210,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{79}
+	return file_metadata_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -6841,7 +7229,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[80]
+	mi := &file_metadata_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6853,7 +7241,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[80]
+	mi := &file_metadata_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6866,7 +7254,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{80}
+	return file_metadata_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -6886,7 +7274,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[81]
+	mi := &file_metadata_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6898,7 +7286,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[81]
+	mi := &file_metadata_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6911,7 +7299,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{81}
+	return file_metadata_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -6940,7 +7328,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[82]
+	mi := &file_metadata_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6952,7 +7340,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[82]
+	mi := &file_metadata_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6965,7 +7353,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{82}
+	return file_metadata_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -7006,7 +7394,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[83]
+	mi := &file_metadata_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7406,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[83]
+	mi := &file_metadata_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7419,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{83}
+	return file_metadata_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -7076,7 +7464,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[84]
+	mi := &file_metadata_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7088,7 +7476,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[84]
+	mi := &file_metadata_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7101,7 +7489,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{84}
+	return file_metadata_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -7256,7 +7644,7 @@ type EntityTable struct {
 
 func (x *EntityTable) Reset() {
 	*x = EntityTable{}
-	mi := &file_metadata_proto_msgTypes[85]
+	mi := &file_metadata_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7268,7 +7656,7 @@ func (x *EntityTable) String() string {
 func (*EntityTable) ProtoMessage() {}
 
 func (x *EntityTable) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[85]
+	mi := &file_metadata_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7281,7 +7669,7 @@ func (x *EntityTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityTable.ProtoReflect.Descriptor instead.
 func (*EntityTable) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{85}
+	return file_metadata_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *EntityTable) GetVersion() uint64 {
@@ -7323,7 +7711,7 @@ type ForgottenBrokers struct {
 
 func (x *ForgottenBrokers) Reset() {
 	*x = ForgottenBrokers{}
-	mi := &file_metadata_proto_msgTypes[86]
+	mi := &file_metadata_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7335,7 +7723,7 @@ func (x *ForgottenBrokers) String() string {
 func (*ForgottenBrokers) ProtoMessage() {}
 
 func (x *ForgottenBrokers) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[86]
+	mi := &file_metadata_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7348,7 +7736,7 @@ func (x *ForgottenBrokers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenBrokers.ProtoReflect.Descriptor instead.
 func (*ForgottenBrokers) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{86}
+	return file_metadata_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ForgottenBrokers) GetEpoch() int64 {
@@ -7383,7 +7771,7 @@ type NodeIdState struct {
 
 func (x *NodeIdState) Reset() {
 	*x = NodeIdState{}
-	mi := &file_metadata_proto_msgTypes[87]
+	mi := &file_metadata_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7395,7 +7783,7 @@ func (x *NodeIdState) String() string {
 func (*NodeIdState) ProtoMessage() {}
 
 func (x *NodeIdState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[87]
+	mi := &file_metadata_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7408,7 +7796,7 @@ func (x *NodeIdState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdState.ProtoReflect.Descriptor instead.
 func (*NodeIdState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{87}
+	return file_metadata_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *NodeIdState) GetId() int32 {
@@ -7442,7 +7830,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[88]
+	mi := &file_metadata_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7454,7 +7842,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[88]
+	mi := &file_metadata_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7467,7 +7855,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{88}
+	return file_metadata_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -7509,7 +7897,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[89]
+	mi := &file_metadata_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7521,7 +7909,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[89]
+	mi := &file_metadata_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7534,7 +7922,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{89}
+	return file_metadata_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -7678,7 +8066,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[90]
+	mi := &file_metadata_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7690,7 +8078,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[90]
+	mi := &file_metadata_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7703,7 +8091,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{90}
+	return file_metadata_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -7865,13 +8253,14 @@ type TopicState struct {
 	ConfigVersion uint64                 `protobuf:"varint,8,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"` // format 3: how often the settings were altered
 	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`                               // format 6
 	Imported      *Import                `protobuf:"bytes,146,opt,name=imported,proto3" json:"imported,omitempty"`                               // format 8
+	Retained      *Retained              `protobuf:"bytes,150,opt,name=retained,proto3" json:"retained,omitempty"`                               // format 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[91]
+	mi := &file_metadata_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7883,7 +8272,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[91]
+	mi := &file_metadata_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7896,7 +8285,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{91}
+	return file_metadata_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -7969,6 +8358,13 @@ func (x *TopicState) GetImported() *Import {
 	return nil
 }
 
+func (x *TopicState) GetRetained() *Retained {
+	if x != nil {
+		return x.Retained
+	}
+	return nil
+}
+
 type ObjectRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
@@ -7981,7 +8377,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[92]
+	mi := &file_metadata_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8389,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[92]
+	mi := &file_metadata_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8402,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{92}
+	return file_metadata_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -8059,7 +8455,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[93]
+	mi := &file_metadata_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8071,7 +8467,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[93]
+	mi := &file_metadata_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8084,7 +8480,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{93}
+	return file_metadata_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -8194,7 +8590,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[94]
+	mi := &file_metadata_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8206,7 +8602,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[94]
+	mi := &file_metadata_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8219,7 +8615,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{94}
+	return file_metadata_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -8299,7 +8695,7 @@ type StreamState struct {
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[95]
+	mi := &file_metadata_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8311,7 +8707,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[95]
+	mi := &file_metadata_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8324,7 +8720,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{95}
+	return file_metadata_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -8430,7 +8826,7 @@ type CompactionState struct {
 
 func (x *CompactionState) Reset() {
 	*x = CompactionState{}
-	mi := &file_metadata_proto_msgTypes[96]
+	mi := &file_metadata_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8442,7 +8838,7 @@ func (x *CompactionState) String() string {
 func (*CompactionState) ProtoMessage() {}
 
 func (x *CompactionState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[96]
+	mi := &file_metadata_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8455,7 +8851,7 @@ func (x *CompactionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionState.ProtoReflect.Descriptor instead.
 func (*CompactionState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{96}
+	return file_metadata_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CompactionState) GetVersion() uint64 {
@@ -8497,7 +8893,7 @@ type TombstoneMark struct {
 
 func (x *TombstoneMark) Reset() {
 	*x = TombstoneMark{}
-	mi := &file_metadata_proto_msgTypes[97]
+	mi := &file_metadata_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8509,7 +8905,7 @@ func (x *TombstoneMark) String() string {
 func (*TombstoneMark) ProtoMessage() {}
 
 func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[97]
+	mi := &file_metadata_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8522,7 +8918,7 @@ func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TombstoneMark.ProtoReflect.Descriptor instead.
 func (*TombstoneMark) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{97}
+	return file_metadata_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *TombstoneMark) GetEnd() int64 {
@@ -8553,7 +8949,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[98]
+	mi := &file_metadata_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8565,7 +8961,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[98]
+	mi := &file_metadata_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8578,7 +8974,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{98}
+	return file_metadata_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -8626,7 +9022,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[99]
+	mi := &file_metadata_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8638,7 +9034,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[99]
+	mi := &file_metadata_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8651,7 +9047,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{99}
+	return file_metadata_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -8691,7 +9087,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[100]
+	mi := &file_metadata_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +9099,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[100]
+	mi := &file_metadata_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +9112,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{100}
+	return file_metadata_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -8837,7 +9233,7 @@ type Import struct {
 
 func (x *Import) Reset() {
 	*x = Import{}
-	mi := &file_metadata_proto_msgTypes[101]
+	mi := &file_metadata_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8849,7 +9245,7 @@ func (x *Import) String() string {
 func (*Import) ProtoMessage() {}
 
 func (x *Import) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[101]
+	mi := &file_metadata_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8862,7 +9258,7 @@ func (x *Import) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Import.ProtoReflect.Descriptor instead.
 func (*Import) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{101}
+	return file_metadata_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Import) GetVersion() uint64 {
@@ -8952,7 +9348,7 @@ type AlterImports struct {
 
 func (x *AlterImports) Reset() {
 	*x = AlterImports{}
-	mi := &file_metadata_proto_msgTypes[102]
+	mi := &file_metadata_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8964,7 +9360,7 @@ func (x *AlterImports) String() string {
 func (*AlterImports) ProtoMessage() {}
 
 func (x *AlterImports) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[102]
+	mi := &file_metadata_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8977,7 +9373,7 @@ func (x *AlterImports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterImports.ProtoReflect.Descriptor instead.
 func (*AlterImports) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{102}
+	return file_metadata_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AlterImports) GetTopics() []*TopicImport {
@@ -8997,7 +9393,7 @@ type TopicImport struct {
 
 func (x *TopicImport) Reset() {
 	*x = TopicImport{}
-	mi := &file_metadata_proto_msgTypes[103]
+	mi := &file_metadata_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9009,7 +9405,7 @@ func (x *TopicImport) String() string {
 func (*TopicImport) ProtoMessage() {}
 
 func (x *TopicImport) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[103]
+	mi := &file_metadata_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9022,7 +9418,7 @@ func (x *TopicImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicImport.ProtoReflect.Descriptor instead.
 func (*TopicImport) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{103}
+	return file_metadata_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *TopicImport) GetId() []byte {
@@ -9043,7 +9439,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xd2\x19\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xa4\x1b\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -9110,7 +9506,11 @@ const file_metadata_proto_rawDesc = "" +
 	"\fset_replicas\x18i \x01(\v2\x1d.weir.metadata.v1.SetReplicasH\x00R\vsetReplicas\x12L\n" +
 	"\x10set_zonal_stores\x18x \x01(\v2 .weir.metadata.v1.SetZonalStoresH\x00R\x0esetZonalStores\x12E\n" +
 	"\ralter_imports\x18y \x01(\v2\x1e.weir.metadata.v1.AlterImportsH\x00R\falterImports\x12B\n" +
-	"\falter_ranges\x18z \x01(\v2\x1d.weir.metadata.v1.AlterRangesH\x00R\valterRangesB\x06\n" +
+	"\falter_ranges\x18z \x01(\v2\x1d.weir.metadata.v1.AlterRangesH\x00R\valterRanges\x12I\n" +
+	"\x0eundelete_topic\x18\x82\x01 \x01(\v2\x1f.weir.metadata.v1.UndeleteTopicH\x00R\rundeleteTopic\x12@\n" +
+	"\vpurge_topic\x18\x83\x01 \x01(\v2\x1c.weir.metadata.v1.PurgeTopicH\x00R\n" +
+	"purgeTopic\x12C\n" +
+	"\fkeep_markers\x18\x84\x01 \x01(\v2\x1d.weir.metadata.v1.KeepMarkersH\x00R\vkeepMarkersB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -9338,9 +9738,37 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2\x1f.weir.metadata.v1.TopicReplicasR\x06topics\"W\n" +
 	"\rTopicReplicas\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x126\n" +
-	"\breplicas\x18\x02 \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\"\x1e\n" +
+	"\breplicas\x18\x02 \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\"2\n" +
 	"\fMarkDeleting\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"<\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
+	"\x04keep\x18\x02 \x01(\bR\x04keep\"u\n" +
+	"\rUndeleteTopic\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
+	"\tundeletes\x18\x02 \x01(\rR\tundeletes\x126\n" +
+	"\x05limit\x18\x03 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\":\n" +
+	"\n" +
+	"PurgeTopic\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
+	"\tundeletes\x18\x02 \x01(\rR\tundeletes\"U\n" +
+	"\vKeepMarkers\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x126\n" +
+	"\amarkers\x18\x02 \x03(\v2\x1c.weir.metadata.v1.KeptMarkerR\amarkers\"\xd1\x01\n" +
+	"\n" +
+	"KeptMarker\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x1f\n" +
+	"\vproducer_id\x18\x02 \x01(\x03R\n" +
+	"producerId\x12%\n" +
+	"\x0eproducer_epoch\x18\x03 \x01(\x05R\rproducerEpoch\x12\x16\n" +
+	"\x06commit\x18\x04 \x01(\bR\x06commit\x12+\n" +
+	"\x11coordinator_epoch\x18\x05 \x01(\x05R\x10coordinatorEpoch\x12\x18\n" +
+	"\aordinal\x18\x06 \x01(\x03R\aordinal\"\xad\x01\n" +
+	"\bRetained\x12\x12\n" +
+	"\x04keep\x18\x01 \x01(\bR\x04keep\x12\x18\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x1d\n" +
+	"\n" +
+	"deleted_ms\x18\x03 \x01(\x03R\tdeletedMs\x12\x1c\n" +
+	"\tundeletes\x18\x04 \x01(\rR\tundeletes\x126\n" +
+	"\amarkers\x18\x05 \x03(\v2\x1c.weir.metadata.v1.KeptMarkerR\amarkers\"<\n" +
 	"\fConfirmation\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"[\n" +
@@ -9646,7 +10074,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\adeleted\x18\x12 \x01(\bR\adeleted\x12\x12\n" +
 	"\x04rack\x18F \x01(\tR\x04rack\x120\n" +
 	"\x05store\x18n \x01(\v2\x1a.weir.metadata.v1.WalStoreR\x05store\x121\n" +
-	"\x05zonal\x18x \x01(\v2\x1b.weir.metadata.v1.ZonalListR\x05zonal\"\xe5\x02\n" +
+	"\x05zonal\x18x \x01(\v2\x1b.weir.metadata.v1.ZonalListR\x05zonal\"\x9e\x03\n" +
 	"\n" +
 	"TopicState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
@@ -9659,7 +10087,8 @@ const file_metadata_proto_rawDesc = "" +
 	"grow_nonce\x18\a \x01(\fR\tgrowNonce\x12%\n" +
 	"\x0econfig_version\x18\b \x01(\x04R\rconfigVersion\x126\n" +
 	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\x125\n" +
-	"\bimported\x18\x92\x01 \x01(\v2\x18.weir.metadata.v1.ImportR\bimported\"\x8c\x01\n" +
+	"\bimported\x18\x92\x01 \x01(\v2\x18.weir.metadata.v1.ImportR\bimported\x127\n" +
+	"\bretained\x18\x96\x01 \x01(\v2\x1a.weir.metadata.v1.RetainedR\bretained\"\x8c\x01\n" +
 	"\tObjectRef\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12#\n" +
@@ -9769,7 +10198,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2\x1d.weir.metadata.v1.TopicImportR\x06topics\"K\n" +
 	"\vTopicImport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12,\n" +
-	"\x04next\x18\x02 \x01(\v2\x18.weir.metadata.v1.ImportR\x04next*\xa5\x02\n" +
+	"\x04next\x18\x02 \x01(\v2\x18.weir.metadata.v1.ImportR\x04next*\xbd\x02\n" +
 	"\n" +
 	"EntityKind\x12\x14\n" +
 	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
@@ -9784,7 +10213,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x11ENTITY_KIND_ROUTE\x10\v\x12\x17\n" +
 	"\x13ENTITY_KIND_BINDING\x10\f\x12\x15\n" +
 	"\x11ENTITY_KIND_VHOST\x10\r\x12\x16\n" +
-	"\x12ENTITY_KIND_POLICY\x10\x0e*V\n" +
+	"\x12ENTITY_KIND_POLICY\x10\x0e\x12\x16\n" +
+	"\x12ENTITY_KIND_BACKUP\x10\x0f*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +
@@ -9875,7 +10305,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 104)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_metadata_proto_goTypes = []any{
 	(EntityKind)(0),             // 0: weir.metadata.v1.EntityKind
 	(MoveOrigin)(0),             // 1: weir.metadata.v1.MoveOrigin
@@ -9926,69 +10356,74 @@ var file_metadata_proto_goTypes = []any{
 	(*SetReplicas)(nil),         // 46: weir.metadata.v1.SetReplicas
 	(*TopicReplicas)(nil),       // 47: weir.metadata.v1.TopicReplicas
 	(*MarkDeleting)(nil),        // 48: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 49: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 50: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 51: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 52: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 53: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 54: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 55: weir.metadata.v1.BeginMove
-	(*SetPins)(nil),             // 56: weir.metadata.v1.SetPins
-	(*AssignNodeId)(nil),        // 57: weir.metadata.v1.AssignNodeId
-	(*ReleaseNodeId)(nil),       // 58: weir.metadata.v1.ReleaseNodeId
-	(*Drain)(nil),               // 59: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 60: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 61: weir.metadata.v1.ForgetWal
-	(*ForgetBroker)(nil),        // 62: weir.metadata.v1.ForgetBroker
-	(*RaiseLevel)(nil),          // 63: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 64: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 65: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 66: weir.metadata.v1.ReplaceObjects
-	(*CompactStreams)(nil),      // 67: weir.metadata.v1.CompactStreams
-	(*CompactedStream)(nil),     // 68: weir.metadata.v1.CompactedStream
-	(*CompactionStep)(nil),      // 69: weir.metadata.v1.CompactionStep
-	(*ReplacedRange)(nil),       // 70: weir.metadata.v1.ReplacedRange
-	(*CompactedRun)(nil),        // 71: weir.metadata.v1.CompactedRun
-	(*MeasuredObject)(nil),      // 72: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 73: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 74: weir.metadata.v1.RecordBackup
-	(*RecordLoss)(nil),          // 75: weir.metadata.v1.RecordLoss
-	(*RequestAcceptance)(nil),   // 76: weir.metadata.v1.RequestAcceptance
-	(*LostObject)(nil),          // 77: weir.metadata.v1.LostObject
-	(*LostExtent)(nil),          // 78: weir.metadata.v1.LostExtent
-	(*Result)(nil),              // 79: weir.metadata.v1.Result
-	(*NodeIdResult)(nil),        // 80: weir.metadata.v1.NodeIdResult
-	(*PinsResult)(nil),          // 81: weir.metadata.v1.PinsResult
-	(*WalResult)(nil),           // 82: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 83: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 84: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 85: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 86: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 87: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 88: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 89: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 90: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 91: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 92: weir.metadata.v1.Snapshot
-	(*EntityTable)(nil),         // 93: weir.metadata.v1.EntityTable
-	(*ForgottenBrokers)(nil),    // 94: weir.metadata.v1.ForgottenBrokers
-	(*NodeIdState)(nil),         // 95: weir.metadata.v1.NodeIdState
-	(*Span)(nil),                // 96: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 97: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 98: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 99: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 100: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 101: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 102: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 103: weir.metadata.v1.StreamState
-	(*CompactionState)(nil),     // 104: weir.metadata.v1.CompactionState
-	(*TombstoneMark)(nil),       // 105: weir.metadata.v1.TombstoneMark
-	(*MoveState)(nil),           // 106: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 107: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 108: weir.metadata.v1.ObjectState
-	(*Import)(nil),              // 109: weir.metadata.v1.Import
-	(*AlterImports)(nil),        // 110: weir.metadata.v1.AlterImports
-	(*TopicImport)(nil),         // 111: weir.metadata.v1.TopicImport
+	(*UndeleteTopic)(nil),       // 49: weir.metadata.v1.UndeleteTopic
+	(*PurgeTopic)(nil),          // 50: weir.metadata.v1.PurgeTopic
+	(*KeepMarkers)(nil),         // 51: weir.metadata.v1.KeepMarkers
+	(*KeptMarker)(nil),          // 52: weir.metadata.v1.KeptMarker
+	(*Retained)(nil),            // 53: weir.metadata.v1.Retained
+	(*Confirmation)(nil),        // 54: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 55: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 56: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 57: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 58: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 59: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 60: weir.metadata.v1.BeginMove
+	(*SetPins)(nil),             // 61: weir.metadata.v1.SetPins
+	(*AssignNodeId)(nil),        // 62: weir.metadata.v1.AssignNodeId
+	(*ReleaseNodeId)(nil),       // 63: weir.metadata.v1.ReleaseNodeId
+	(*Drain)(nil),               // 64: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 65: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 66: weir.metadata.v1.ForgetWal
+	(*ForgetBroker)(nil),        // 67: weir.metadata.v1.ForgetBroker
+	(*RaiseLevel)(nil),          // 68: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 69: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 70: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 71: weir.metadata.v1.ReplaceObjects
+	(*CompactStreams)(nil),      // 72: weir.metadata.v1.CompactStreams
+	(*CompactedStream)(nil),     // 73: weir.metadata.v1.CompactedStream
+	(*CompactionStep)(nil),      // 74: weir.metadata.v1.CompactionStep
+	(*ReplacedRange)(nil),       // 75: weir.metadata.v1.ReplacedRange
+	(*CompactedRun)(nil),        // 76: weir.metadata.v1.CompactedRun
+	(*MeasuredObject)(nil),      // 77: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 78: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 79: weir.metadata.v1.RecordBackup
+	(*RecordLoss)(nil),          // 80: weir.metadata.v1.RecordLoss
+	(*RequestAcceptance)(nil),   // 81: weir.metadata.v1.RequestAcceptance
+	(*LostObject)(nil),          // 82: weir.metadata.v1.LostObject
+	(*LostExtent)(nil),          // 83: weir.metadata.v1.LostExtent
+	(*Result)(nil),              // 84: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 85: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 86: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 87: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 88: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 89: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 90: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 91: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 92: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 93: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 94: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 95: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 96: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 97: weir.metadata.v1.Snapshot
+	(*EntityTable)(nil),         // 98: weir.metadata.v1.EntityTable
+	(*ForgottenBrokers)(nil),    // 99: weir.metadata.v1.ForgottenBrokers
+	(*NodeIdState)(nil),         // 100: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 101: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 102: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 103: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 104: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 105: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 106: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 107: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 108: weir.metadata.v1.StreamState
+	(*CompactionState)(nil),     // 109: weir.metadata.v1.CompactionState
+	(*TombstoneMark)(nil),       // 110: weir.metadata.v1.TombstoneMark
+	(*MoveState)(nil),           // 111: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 112: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 113: weir.metadata.v1.ObjectState
+	(*Import)(nil),              // 114: weir.metadata.v1.Import
+	(*AlterImports)(nil),        // 115: weir.metadata.v1.AlterImports
+	(*TopicImport)(nil),         // 116: weir.metadata.v1.TopicImport
 }
 var file_metadata_proto_depIdxs = []int32{
 	10,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
@@ -10011,136 +10446,143 @@ var file_metadata_proto_depIdxs = []int32{
 	41,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
 	42,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
 	48,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	50,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	51,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	52,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	54,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	53,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	55,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	59,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	60,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	61,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	63,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	66,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	73,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	55,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	56,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	57,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	59,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	58,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	60,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	64,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	65,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	66,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	68,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	71,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	78,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
 	40,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
 	38,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	74,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	57,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
-	58,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
-	56,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
-	67,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
+	79,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	62,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	63,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	61,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	72,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
 	36,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
-	75,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
-	76,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
-	62,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
+	80,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
+	81,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
+	67,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
 	46,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
 	17,  // 44: weir.metadata.v1.Command.set_zonal_stores:type_name -> weir.metadata.v1.SetZonalStores
-	110, // 45: weir.metadata.v1.Command.alter_imports:type_name -> weir.metadata.v1.AlterImports
+	115, // 45: weir.metadata.v1.Command.alter_imports:type_name -> weir.metadata.v1.AlterImports
 	30,  // 46: weir.metadata.v1.Command.alter_ranges:type_name -> weir.metadata.v1.AlterRanges
-	12,  // 47: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	5,   // 48: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	15,  // 49: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
-	16,  // 50: weir.metadata.v1.SetZonalStores.stores:type_name -> weir.metadata.v1.ZonalStore
-	16,  // 51: weir.metadata.v1.ZonalList.stores:type_name -> weir.metadata.v1.ZonalStore
-	23,  // 52: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	28,  // 53: weir.metadata.v1.AlterRanges.seals:type_name -> weir.metadata.v1.SealAndOpen
-	29,  // 54: weir.metadata.v1.AlterRanges.opens:type_name -> weir.metadata.v1.OpenRange
-	31,  // 55: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	37,  // 56: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
-	0,   // 57: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
-	35,  // 58: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
-	39,  // 59: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	35,  // 60: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	35,  // 61: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	44,  // 62: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
-	43,  // 63: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
-	109, // 64: weir.metadata.v1.CreateTopic.imported:type_name -> weir.metadata.v1.Import
-	44,  // 65: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
-	43,  // 66: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
-	45,  // 67: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
-	47,  // 68: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
-	44,  // 69: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
-	49,  // 70: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	9,   // 71: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	1,   // 72: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
-	9,   // 73: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	2,   // 74: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	9,   // 75: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	64,  // 76: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	65,  // 77: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	64,  // 78: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
-	68,  // 79: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
-	71,  // 80: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
-	69,  // 81: weir.metadata.v1.CompactedStream.step:type_name -> weir.metadata.v1.CompactionStep
-	70,  // 82: weir.metadata.v1.CompactionStep.ranges:type_name -> weir.metadata.v1.ReplacedRange
-	9,   // 83: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	31,  // 84: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	72,  // 85: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	77,  // 86: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
-	9,   // 87: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
-	9,   // 88: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
-	9,   // 89: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
-	78,  // 90: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
-	3,   // 91: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	83,  // 92: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	82,  // 93: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	86,  // 94: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	84,  // 95: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	87,  // 96: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	88,  // 97: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	89,  // 98: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	91,  // 99: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	90,  // 100: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	80,  // 101: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
-	81,  // 102: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
-	6,   // 103: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	82,  // 104: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	3,   // 105: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	84,  // 106: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	3,   // 107: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	85,  // 108: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	6,   // 109: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	4,   // 110: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	97,  // 111: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	98,  // 112: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	99,  // 113: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	103, // 114: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	108, // 115: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	95,  // 116: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
-	93,  // 117: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
-	77,  // 118: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
-	94,  // 119: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
-	15,  // 120: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
-	37,  // 121: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
-	12,  // 122: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	96,  // 123: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	6,   // 124: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	5,   // 125: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	15,  // 126: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
-	18,  // 127: weir.metadata.v1.WalRecord.zonal:type_name -> weir.metadata.v1.ZonalList
-	35,  // 128: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	44,  // 129: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
-	109, // 130: weir.metadata.v1.TopicState.imported:type_name -> weir.metadata.v1.Import
-	9,   // 131: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	9,   // 132: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	100, // 133: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	9,   // 134: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	101, // 135: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	102, // 136: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	106, // 137: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	104, // 138: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
-	105, // 139: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
-	9,   // 140: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	107, // 141: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	7,   // 142: weir.metadata.v1.Import.phase:type_name -> weir.metadata.v1.ImportPhase
-	111, // 143: weir.metadata.v1.AlterImports.topics:type_name -> weir.metadata.v1.TopicImport
-	109, // 144: weir.metadata.v1.TopicImport.next:type_name -> weir.metadata.v1.Import
-	145, // [145:145] is the sub-list for method output_type
-	145, // [145:145] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	49,  // 47: weir.metadata.v1.Command.undelete_topic:type_name -> weir.metadata.v1.UndeleteTopic
+	50,  // 48: weir.metadata.v1.Command.purge_topic:type_name -> weir.metadata.v1.PurgeTopic
+	51,  // 49: weir.metadata.v1.Command.keep_markers:type_name -> weir.metadata.v1.KeepMarkers
+	12,  // 50: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	5,   // 51: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	15,  // 52: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
+	16,  // 53: weir.metadata.v1.SetZonalStores.stores:type_name -> weir.metadata.v1.ZonalStore
+	16,  // 54: weir.metadata.v1.ZonalList.stores:type_name -> weir.metadata.v1.ZonalStore
+	23,  // 55: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	28,  // 56: weir.metadata.v1.AlterRanges.seals:type_name -> weir.metadata.v1.SealAndOpen
+	29,  // 57: weir.metadata.v1.AlterRanges.opens:type_name -> weir.metadata.v1.OpenRange
+	31,  // 58: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	37,  // 59: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
+	0,   // 60: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
+	35,  // 61: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
+	39,  // 62: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	35,  // 63: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	35,  // 64: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	44,  // 65: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
+	43,  // 66: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
+	114, // 67: weir.metadata.v1.CreateTopic.imported:type_name -> weir.metadata.v1.Import
+	44,  // 68: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
+	43,  // 69: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
+	45,  // 70: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
+	47,  // 71: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
+	44,  // 72: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
+	43,  // 73: weir.metadata.v1.UndeleteTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
+	52,  // 74: weir.metadata.v1.KeepMarkers.markers:type_name -> weir.metadata.v1.KeptMarker
+	52,  // 75: weir.metadata.v1.Retained.markers:type_name -> weir.metadata.v1.KeptMarker
+	54,  // 76: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	9,   // 77: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	1,   // 78: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	9,   // 79: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	2,   // 80: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	9,   // 81: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	69,  // 82: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	70,  // 83: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	69,  // 84: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
+	73,  // 85: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
+	76,  // 86: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
+	74,  // 87: weir.metadata.v1.CompactedStream.step:type_name -> weir.metadata.v1.CompactionStep
+	75,  // 88: weir.metadata.v1.CompactionStep.ranges:type_name -> weir.metadata.v1.ReplacedRange
+	9,   // 89: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	31,  // 90: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	77,  // 91: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	82,  // 92: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
+	9,   // 93: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
+	9,   // 94: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
+	9,   // 95: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
+	83,  // 96: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
+	3,   // 97: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	88,  // 98: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	87,  // 99: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	91,  // 100: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	89,  // 101: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	92,  // 102: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	93,  // 103: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	94,  // 104: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	96,  // 105: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	95,  // 106: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	85,  // 107: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	86,  // 108: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	6,   // 109: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	87,  // 110: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	3,   // 111: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	89,  // 112: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	3,   // 113: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	90,  // 114: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	6,   // 115: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	4,   // 116: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	102, // 117: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	103, // 118: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	104, // 119: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	108, // 120: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	113, // 121: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	100, // 122: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	98,  // 123: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
+	82,  // 124: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
+	99,  // 125: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
+	15,  // 126: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
+	37,  // 127: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
+	12,  // 128: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	101, // 129: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	6,   // 130: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	5,   // 131: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	15,  // 132: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
+	18,  // 133: weir.metadata.v1.WalRecord.zonal:type_name -> weir.metadata.v1.ZonalList
+	35,  // 134: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	44,  // 135: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
+	114, // 136: weir.metadata.v1.TopicState.imported:type_name -> weir.metadata.v1.Import
+	53,  // 137: weir.metadata.v1.TopicState.retained:type_name -> weir.metadata.v1.Retained
+	9,   // 138: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	9,   // 139: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	105, // 140: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	9,   // 141: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	106, // 142: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	107, // 143: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	111, // 144: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	109, // 145: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
+	110, // 146: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
+	9,   // 147: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	112, // 148: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	7,   // 149: weir.metadata.v1.Import.phase:type_name -> weir.metadata.v1.ImportPhase
+	116, // 150: weir.metadata.v1.AlterImports.topics:type_name -> weir.metadata.v1.TopicImport
+	114, // 151: weir.metadata.v1.TopicImport.next:type_name -> weir.metadata.v1.Import
+	152, // [152:152] is the sub-list for method output_type
+	152, // [152:152] is the sub-list for method input_type
+	152, // [152:152] is the sub-list for extension type_name
+	152, // [152:152] is the sub-list for extension extendee
+	0,   // [0:152] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -10196,14 +10638,17 @@ func file_metadata_proto_init() {
 		(*Command_SetZonalStores)(nil),
 		(*Command_AlterImports)(nil),
 		(*Command_AlterRanges)(nil),
+		(*Command_UndeleteTopic)(nil),
+		(*Command_PurgeTopic)(nil),
+		(*Command_KeepMarkers)(nil),
 	}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[19].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[20].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[26].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[47].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[48].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[71].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[52].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[53].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[76].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -10216,16 +10661,16 @@ func file_metadata_proto_init() {
 		(*Result_NodeId)(nil),
 		(*Result_Pins)(nil),
 	}
-	file_metadata_proto_msgTypes[82].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[95].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[98].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[87].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[100].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[103].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   104,
+			NumMessages:   109,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

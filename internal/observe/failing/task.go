@@ -19,6 +19,7 @@ var (
 	Accept            = define("accept", "a listener takes no new connections")
 	Autoscaler        = define("autoscaler", "the fleet, or one of its pools, does not follow the load")
 	Backup            = define("metadata_backup", "the bucket's copy of the metadata is out of date")
+	BackupHold        = define("backup_hold", "a backup that has died keeps objects from being deleted")
 	BackupPrune       = define("metadata_backup_prune", "old metadata snapshots pile up")
 	Balancer          = define("balancer", "load stays uneven")
 	BindingDelete     = define("binding_delete", "bindings and auto-delete exchanges outlast their queues")
@@ -51,6 +52,7 @@ var (
 	StoreConfirmation = define("store_confirmation", "weir writes again what the object store has altered or dropped")
 	TLSReload         = define("tls_reload", "the previous certificate stays in use, and may expire")
 	TopicDelete       = define("topic_delete", "a deleted topic keeps its name and its data")
+	TopicPurge        = define("topic_purge", "deleted topics keep their data beyond --deleted-topic-retention")
 	Traces            = define("trace_export", "spans are dropped")
 	WALDelete         = define("wal_object_delete", "WAL objects pile up")
 	WALHint           = define("wal_hint", "a recovery could not verify the end of the WAL")
@@ -61,10 +63,11 @@ var (
 
 // Tasks lists every task.
 var Tasks = []Task{
-	Accept, Autoscaler, Backup, BackupPrune, Balancer, BindingDelete, Collector, Compaction, ExclusiveQueue, Forget,
-	Gossip, HTTPToken, InternalTrim, Journal, JournalCompact, Merge, Metering, Move, MQTTDelivery, MQTTSessions, Notices,
-	OAuthKeys, OrphanSweep, Quarantine, QueueTrim, QueueUpkeep, RelayDelete, Retention, Scrub, ScrubSchedule, Settings,
-	ShareState, StoreConfirmation, TLSReload, TopicDelete, Traces, WALDelete, WALHint, WALRecovery, WALRemove, ZoneRoutes,
+	Accept, Autoscaler, Backup, BackupHold, BackupPrune, Balancer, BindingDelete, Collector, Compaction, ExclusiveQueue,
+	Forget, Gossip, HTTPToken, InternalTrim, Journal, JournalCompact, Merge, Metering, Move, MQTTDelivery, MQTTSessions,
+	Notices, OAuthKeys, OrphanSweep, Quarantine, QueueTrim, QueueUpkeep, RelayDelete, Retention, Scrub, ScrubSchedule,
+	Settings, ShareState, StoreConfirmation, TLSReload, TopicDelete, TopicPurge, Traces, WALDelete, WALHint, WALRecovery,
+	WALRemove, ZoneRoutes,
 }
 
 func define(name, consequence string) Task { return Task{Name: name, Consequence: consequence} }

@@ -86,7 +86,7 @@ func (c *Client) Exists(id uuid.UUID) (exists bool) {
 	if t := c.Topics.ByID(id); t != nil {
 		return !t.Deleting
 	}
-	c.Member.Meta.Read(func(state *metadata.State) { exists = state.TopicName(id) != "" })
+	c.Member.Meta.Read(func(state *metadata.State) { _, exists = state.Topic(id) })
 	return exists
 }
 

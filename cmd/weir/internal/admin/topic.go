@@ -21,9 +21,9 @@ import (
 
 func topicCommand() *cobra.Command {
 	var conn cli.ClientOptions
-	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, move and delete topics"}
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, move, delete and undelete topics"}
 	conn.Flags(cmd)
-	cmd.AddCommand(topicCreate(&conn), topicList(&conn), topicDelete(&conn))
+	cmd.AddCommand(topicCreate(&conn), withDeleted(&conn, topicList(&conn)), topicDelete(&conn), topicUndelete(&conn))
 	for _, sub := range []*cobra.Command{cli.WithJSON(topicDescribe(&conn)), topicAlter(&conn), topicMove(&conn)} {
 		cmd.AddCommand(suggestTopics(&conn, firstArgument, sub))
 	}
@@ -243,27 +243,4 @@ func (d *topicDescription) addConfig(c topicConfigRow) {
 func partly(err error) bool {
 	var some *kadm.ShardErrors
 	return errors.As(err, &some)
-}
-
-func topicDelete(conn *cli.ClientOptions) *cobra.Command {
-	return &cobra.Command{
-		Use:   "delete TOPIC...",
-		Short: "Delete topics and free their objects",
-		Args:  cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
-				answers, err := adm.DeleteTopics(ctx, args...)
-				if err != nil {
-					return err
-				}
-				for _, r := range answers.Sorted() {
-					if r.Err != nil {
-						return fmt.Errorf("delete topic %s: %w", r.Topic, explainMissingTopic(ctx, adm, r.Err, r.Topic))
-					}
-					fmt.Fprintf(cmd.OutOrStdout(), "deleted topic %s\n", r.Topic)
-				}
-				return nil
-			})
-		},
-	}
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/base64"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -13,36 +14,53 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/broker/objects/backup"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/host/oshost"
 )
 
-const confirmStoppedFlag = "confirm-stopped"
+const (
+	confirmStoppedFlag = "confirm-stopped"
+	fromFlag           = "from"
+)
+
+const restoreHelp = `Rebuild a cluster into an empty --data directory. Then run weir server on that directory,
+standalone or as the first node of a cluster. The server's flags, variables and --config file
+are accepted.
+
+With --from, restore copies what weir backup has stored there into --objstore-config, or into
+--data without that flag. It changes neither the backup nor the original cluster.
+
+Without --from, restore takes over the cluster's own object store. After a clean stop everything
+is restored. After a crash, restore recovers what reached the object store, lists the offsets
+that may be missing, and never reuses them. It ends every unfinished transaction, and lists the
+committed ones that may be partial. A cluster with a separate WAL store also needs its
+--wal-objstore-config, and --adopt-store if that store has lost its marker and nothing else. A
+cluster with zonal stores needs its --zonal-stores.
+
+Before such a takeover, stop every node: a cluster that is seen to be running is not restored.
+Unless the bucket proves a clean stop, confirm with --confirm-stopped that no node runs. The old
+data directories are refused afterwards, so do this only if most controllers have lost theirs.`
+
+// restoreOptions are the flags that only weir restore has.
+type restoreOptions struct {
+	clusterID string
+	stopped   bool
+	from      string
+}
 
 func restoreCommand(clouds Clouds) *cobra.Command {
 	c := serverConfig{clouds: clouds}
-	var clusterID string
-	var stopped bool
+	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore",
-		Short: "Rebuild a lost data directory from the object store",
-		Long: `Rebuild a cluster's metadata from the object store into an empty --data directory. Then run
-weir server on that directory, standalone or as the first node of a cluster.
-
-After a clean stop everything is restored. After a crash, restore recovers what reached the
-object store, lists the offsets that may be missing, and never reuses them. It ends every
-unfinished transaction, and lists the committed ones that may be partial. A cluster with a
-separate WAL store also needs its --wal-objstore-config, and --adopt-store if that store has
-lost its marker and nothing else. A cluster with zonal stores needs its --zonal-stores.
-
-Stop every node first: a cluster that is seen to be running is not restored. Unless the
-bucket proves a clean stop, confirm with --confirm-stopped that no node runs. The old data
-directories are refused afterwards, so restore only if most controllers have lost theirs.
-The server's flags, variables and --config file are accepted.`,
-		Example: "  weir restore --data ./new --objstore-config store.yaml",
-		Args:    cobra.NoArgs,
+		Short: "Rebuild a cluster from a backup, or from its own object store",
+		Long:  restoreHelp,
+		Example: "  weir restore --from /mnt/backups/weir --data ./new\n" +
+			"  weir restore --data ./new --objstore-config store.yaml",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := c.load(cmd.Flags()); err != nil {
 				return err
@@ -50,15 +68,11 @@ The server's flags, variables and --config file are accepted.`,
 			if err := c.zonal.refuseInheritedAbandon(cmd.Flags()); err != nil {
 				return err
 			}
-			if stopped && !cmd.Flags().Changed(confirmStoppedFlag) {
+			if o.stopped && !cmd.Flags().Changed(confirmStoppedFlag) {
 				return fmt.Errorf("--%s counts only on the command line; remove it from the environment and the "+
 					"configuration file", confirmStoppedFlag)
 			}
-			cluster, err := parseClusterID(clusterID)
-			if err != nil {
-				return err
-			}
-			restored, err := runRestore(&c, cluster, stopped, slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			restored, err := runRestore(&c, o, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -70,8 +84,9 @@ The server's flags, variables and --config file are accepted.`,
 	showOnlyFlags(cmd, "data", "objstore-config", walStoreFlag, previousWALStoreFlag, abandonWALStoreFlag, "config",
 		"adopt-store", "adopt-empty-store", "node-id", "metadata-size", zonalFlag)
 	c.zonal.restoreFlags(cmd.Flags())
-	cmd.Flags().StringVar(&clusterID, "cluster-id", "", "the cluster to restore (default: the only one in the store)")
-	cmd.Flags().BoolVar(&stopped, confirmStoppedFlag, false, "you have checked that no node of the cluster is running")
+	cmd.Flags().StringVar(&o.clusterID, "cluster-id", "", "the cluster to restore (default: the only one in the store)")
+	cmd.Flags().BoolVar(&o.stopped, confirmStoppedFlag, false, "you have checked that no node of the cluster is running")
+	cmd.Flags().StringVar(&o.from, fromFlag, "", "the `TARGET` of weir backup: a directory, a store's URL or its file")
 	return cmd
 }
 
@@ -93,18 +108,22 @@ func parseClusterID(s string) (uuid.UUID, error) {
 	return id, fmt.Errorf("--cluster-id %q: expected the 22-character id from the server's ready line, or its UUID", s)
 }
 
-func runRestore(c *serverConfig, cluster uuid.UUID, stopped bool, log slog.Handler) (node.Restored, error) {
+func runRestore(c *serverConfig, o restoreOptions, stderr io.Writer) (node.Restored, error) {
+	cluster, err := parseClusterID(o.clusterID)
+	if err != nil {
+		return node.Restored{}, err
+	}
 	cfg, err := c.node()
 	if err != nil {
 		return node.Restored{}, err
 	}
 	cfg.RefuseRunning = true
-	cfg.RequireStopped = !stopped
+	cfg.RequireStopped = !o.stopped
 	cfg.AdoptEmptyStore = c.forming.adoptEmpty
 	if err := c.refuseNetworkFS(); err != nil {
 		return node.Restored{}, err
 	}
-	h, err := oshost.New(oshost.Config{Data: c.Data, Node: machineName, Log: log})
+	h, err := oshost.New(oshost.Config{Data: c.Data, Node: machineName, Log: slog.NewTextHandler(stderr, nil)})
 	if err != nil {
 		return node.Restored{}, err
 	}
@@ -112,6 +131,14 @@ func runRestore(c *serverConfig, cluster uuid.UUID, stopped bool, log slog.Handl
 		return node.Restored{}, err
 	}
 	cfg.MarkerInterval = c.markerInterval
+	if o.from != "" {
+		cfg.Backup, err = c.clouds.openBackups(h, o.from, false)
+		if err != nil {
+			return node.Restored{}, fmt.Errorf("--%s: %w", fromFlag, err)
+		}
+		cfg.BackupProgress = &backup.Progress{}
+		defer showProgress(stderr, cfg.BackupProgress)()
+	}
 	if err := c.walStore.open(h, c, nil, &cfg); err != nil {
 		return node.Restored{}, err
 	}
@@ -125,12 +152,22 @@ func restoreReport(r node.Restored, c *serverConfig) string {
 	lines := []string{
 		fmt.Sprintf("restored cluster %s into %s: %s, %s", metadata.KafkaID(r.Cluster), c.Data,
 			cli.Count(r.Topics, "topic", "topics"), cli.Count(r.Partitions, "partition", "partitions")),
-		fmt.Sprintf("source: %s and %s", r.Snapshot, cli.Count(r.Objects, "later object", "later objects")),
+	}
+	isBackup := !r.BackupTime.IsZero()
+	if isBackup {
+		lines = append(lines, "source: the backup of "+r.BackupTime.Format(time.RFC3339))
+	} else {
+		lines = append(lines,
+			fmt.Sprintf("source: %s and %s", r.Snapshot, cli.Count(r.Objects, "later object", "later objects")))
 	}
 	for _, w := range r.Warnings {
 		lines = append(lines, "warning: "+w)
 	}
 	switch {
+	case isBackup:
+		lines = append(lines, "the original may have gone on, so each partition continues far above its last offset; "+
+			"consumers skip that gap")
+		r.Gaps = nil
 	case r.Whole:
 		lines = append(lines, "the cluster did not stop cleanly, but its object WAL is whole: records and offset "+
 			"commits are restored; its last topic changes may be missing")

@@ -17,7 +17,7 @@ func nextCommand(c *serverConfig, f *pflag.FlagSet) string {
 	locations := []string{"config", "data", "objstore-config", walStoreFlag, previousWALStoreFlag, zonalFlag}
 	restoreOnly := []string{
 		"cluster-id", "adopt-store", "adopt-empty-store", "adopt-copy", abandonWALStoreFlag, abandonZonalFlag,
-		confirmStoppedFlag,
+		confirmStoppedFlag, fromFlag,
 	}
 	words := []string{"weir server"}
 	for _, name := range locations {

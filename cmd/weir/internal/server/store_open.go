@@ -152,6 +152,15 @@ func (c Clouds) buildStore(sc *host.Scope, h host.Host, file *storefile.File) (s
 }
 
 func openDirectory(sc *host.Scope, h host.Host, dir string) (objectstore.Store, error) {
+	vol, err := openVolume(sc, dir)
+	if err != nil {
+		return nil, err
+	}
+	warnVolatile(h.Log(), "the object store", dir)
+	return filestore.New(h, vol, "objects", dir)
+}
+
+func openVolume(sc *host.Scope, dir string) (host.Volume, error) {
 	disk, err := oshost.New(oshost.Config{Data: filepath.Dir(dir), Node: "weir"})
 	if err != nil {
 		return nil, err
@@ -160,8 +169,7 @@ func openDirectory(sc *host.Scope, h host.Host, dir string) (objectstore.Store, 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	warnVolatile(h.Log(), "the object store", dir)
-	return filestore.New(h, vol, "objects", dir)
+	return vol, nil
 }
 
 // checkStore probes the store. If the store has no conditional writes, checkStore wraps it so that each key is checked
