@@ -175,9 +175,12 @@ func (c *checker) gather() {
 				continue
 			}
 			s := &streamCheck{meta: st, topic: t.Name, decoder: decoderOf(&t), deleting: t.Deleting && !t.Keep}
+			if t.Deleted { // another topic may have its name
+				s.topic = fmt.Sprintf("%s (deleted, id %s)", t.Name, metadata.KafkaID(t.ID))
+			}
 			s.internal = s.decoder != nil
 			s.halves = holdsHalves(&t)
-			s.out = Stream{ID: id, Topic: t.Name, Partition: int32(p), Internal: s.internal, LogStart: st.LogStart,
+			s.out = Stream{ID: id, Topic: s.topic, Partition: int32(p), Internal: s.internal, LogStart: st.LogStart,
 				Ranges: len(st.Ranges)}
 			for _, r := range st.Ranges {
 				r.Checkpoint = c.forest.checkpointObject(id, &r, r.Checkpoint)

@@ -47,6 +47,7 @@ func Draw(seed uint64) workload.Settings {
 	s.DrawDepartures(seed)
 	drawOutage(workload.Stream(seed, "outage", 0), &s)
 	s.DrawProducerExpiration(seed)
+	s.DrawDeletedRetention(seed)
 	s.DrawWALStore(seed)
 	drawZonalStores(seed, &s)
 	drawTopicMoves(workload.Stream(seed, "queue moves", 0), &s, messaging.QueueTopics(&s))

@@ -9,6 +9,7 @@
 //	offset.go       a committed offset is the latest commit
 //	transaction.go  a transaction is visible whole, and only after its commit was requested
 //	producer.go     a transaction coordinator knows every producer epoch that was granted
+//	moment.go       a backup shows all partitions as of one instant
 //	metadata.go     a linearizable read of the metadata has every command that any node had applied
 //
 // Each rule is a method that takes one answer, and returns the [Violation] of a promise or nil. Two callers feed the

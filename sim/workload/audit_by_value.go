@@ -129,7 +129,7 @@ func (d *restoreDrill) requireMessages(logs []*restoredLog) error {
 			hasGap := slices.ContainsFunc(d.report.Gaps, func(g node.Gap) bool { return g.Topic == topic })
 			return hasGap && !inBucket || d.isNewerThanSnapshot(topic)
 		})
-		if d.stopped || !reported {
+		if d.isComplete() || !reported {
 			return blame(oracleRestore, "the queue message %s is in none of %v; %+v", m.Value, m.Topics, d.report)
 		}
 	}

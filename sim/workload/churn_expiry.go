@@ -43,6 +43,9 @@ func (n *NodeSettings) SettingValues() map[clustersettings.ID]int64 {
 	if n.ProducerExpiration != 0 {
 		values[clustersettings.ProducerIDExpiration] = n.ProducerExpiration.Milliseconds()
 	}
+	if n.DeletedRetention != 0 {
+		values[clustersettings.DeletedTopicRetention] = n.DeletedRetention.Milliseconds()
+	}
 	if budget, err := n.walBudget(); err == nil && budget != clustersettings.BudgetAuto {
 		values[clustersettings.WALBudget] = budget
 	}

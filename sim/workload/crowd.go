@@ -46,6 +46,7 @@ type Crowd struct {
 	recorder     *recorder            // likewise
 	wallOffset   time.Duration        // of every node, once the clock errors have been waited out
 	backupDue    func()               // takes a backup that waits for pending offsets
+	backups      *backupOperator      // nil unless the run takes backups
 	skew         *skewWatch           // nil unless a backup waits for a partly uploaded transaction
 	killedAt     host.Time            // when a standalone server last died
 	ends         []string             // the errors with which processes have ended

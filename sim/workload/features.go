@@ -66,6 +66,7 @@ func listFeatures(m *Messaging) []*feature {
 		importFeature(),
 		changingSettingsFeature(),
 		m.RetainedExpiry.adapt(),
+		undeleteFeature(),
 	}
 }
 

@@ -27,7 +27,7 @@ type MistakeSettings struct {
 	CopyAt      time.Duration `json:"copy_at_ns,omitempty"`   // the data directories are copied, to be started last
 	Clone       bool          `json:"clone,omitempty"`        // a standalone server is finally copied, idle and stopped
 	// RestoreAt is when the bucket is copied, to be restored as if every disk had been lost then. The bucket is also
-	// restored as it is just before the final stop, and after it.
+	// restored as it is just before the final stop, and after it. At the same time an operator begins to run weir backup.
 	RestoreAt time.Duration `json:"restore_at_ns,omitempty"`
 }
 
@@ -59,8 +59,8 @@ type Mistakes struct {
 	active      bool
 	wrongStarts int
 	copies      [][]*sim.Volume // by server, then as dataVolumes
-	backups     []*backup       // taken at RestoreAt, before the final stop and after it
-	skewed      *backup         // taken when the bucket had only a part of a transaction; often nil
+	backups     []*bucketCopy   // taken at RestoreAt, before the final stop and after it
+	skewed      *bucketCopy     // taken when the bucket had only a part of a transaction; often nil
 	last        lastWrites
 }
 
@@ -82,6 +82,7 @@ func (m *Mistakes) Begin(c *Crowd, ledger *Ledger, servers ...Server) {
 	})
 	if m.Audit != nil {
 		at(c.settings.Mistakes.RestoreAt, m.planBackup)
+		at(c.settings.Mistakes.RestoreAt, m.startBackups)
 	}
 	if m.Audit != nil && m.active && c.settings.Mistakes.RestoreAt > 0 {
 		m.watchForSkew()
@@ -121,9 +122,9 @@ func (m *Mistakes) backUp() {
 	m.backups = append(m.backups, m.copyRunningBucket())
 }
 
-func (m *Mistakes) copyRunningBucket() *backup {
+func (m *Mistakes) copyRunningBucket() *bucketCopy {
 	m.Audit("when the bucket is copied")
-	return newBackup(m.c, m.ledger, false)
+	return newBucketCopy(m.c, m.ledger, false)
 }
 
 // BeforeStop leaves work for the final stop, if the bucket is to be restored after it.
@@ -146,11 +147,14 @@ func (m *Mistakes) restoreBackups() error {
 	}
 	early.damage(rng)
 	late.damage(rng)
-	m.backups = append(m.backups, newBackup(m.c, m.ledger, true))
+	m.backups = append(m.backups, newBucketCopy(m.c, m.ledger, true))
 	for i, when := range []string{"a crash", "a late crash", "the stop"} {
 		if err := newRestoreDrill(m.c, m.backups[i], m.last, rng).run(); err != nil {
 			return fmt.Errorf("restore after %s: %w", when, err)
 		}
+	}
+	if err := newRestoreDrill(m.c, m.c.backups.judged, m.last, stream(m.c.plan.Seed, "restore", 1)).run(); err != nil {
+		return fmt.Errorf("restore of a backup: %w", err)
 	}
 	if m.skewed == nil {
 		return nil

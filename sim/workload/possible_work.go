@@ -27,7 +27,7 @@ func (s *Settings) ImpossibleWork() (names []string) {
 	needs(withFeature(shareFeature())(s), WorkShareResets)
 	needs(s.Node.Merge.Interval > 0, WorkMerged, WorkManifests)
 	needs(s.Mistakes.RestoreAt > 0 && !s.corruptsOnlyCopy(), WorkCrashRestores, WorkCleanRestores, WorkClusterRestores,
-		WorkRestoredRecords, WorkRestoredOffsets, workLossyRestores)
+		WorkRestoredRecords, WorkRestoredOffsets, workLossyRestores, WorkBackupRestores)
 	needs(s.Node.WALStore != WALStoreSettings{}, WorkSeparateWALs)
 	needs(s.Diskless != nil, WorkEmptyStarts, WorkTakeovers)
 	needs(s.Zonal.Stores > 0, zonalstores.WorkCommits, zonalstores.WorkRecoveries)

@@ -27,7 +27,7 @@ func (d *restoreDrill) crashAgain() error {
 	}
 	w := d.c.w
 	next := &restoreDrill{
-		backup: &backup{streams: d.streams}, c: d.c, seed: d.seed + 1, original: w, topics: d.topics,
+		bucketCopy: &bucketCopy{streams: d.streams}, c: d.c, seed: d.seed + 1, original: w, topics: d.topics,
 		delayed: map[check.Value]bool{}, uploadsOnly: true,
 	}
 	logs := []*restoredLog{{Partition: check.Partition{Topic: Topic}}}

@@ -44,6 +44,11 @@ func (d *restoreDrill) checkService() error {
 	if err := d.onEachLog("read", logs, d.checkRecords); err != nil {
 		return err
 	}
+	if d.isBackup() {
+		if err := d.judgeBackup(logs); err != nil {
+			return err
+		}
+	}
 	if err := d.checkMessages(logs); err != nil {
 		return err
 	}
@@ -183,7 +188,7 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 			case got == want:
 				d.c.exercised.Add(WorkRestoredRecords, 1)
 			case d.removed.allow(log.Partition, at, want):
-			case got != 0 || d.stopped || d.isRestorable(log, at, want) || !reported:
+			case got != 0 || d.isComplete() || d.isRestorable(log, at, want) || !reported:
 				return fmt.Errorf("%s was acknowledged at offset %d of %s (in the bucket: %t), which now has %s; the log "+
 					"starts at %d", want, at, log.Partition, d.stored.values[want], got, log.start)
 			case d.report.Whole && d.lostNew:
@@ -343,7 +348,8 @@ func (d *restoreDrill) judgeGroupOffset(commits []*check.Op, got int64) error {
 	}
 	_, hasLog := d.snapshot.TopicByName(offsetsTopic)
 	for _, op := range commits {
-		kept := op.Outcome == check.OK && op.Return <= int64(d.at) && (d.stopped || hasLog && d.stored.commits[op.Offset])
+		kept := op.Outcome == check.OK && op.Return <= d.requiredBy() &&
+			(d.isComplete() || hasLog && d.stored.commits[op.Offset])
 		if kept && op.Call > replacedAfter {
 			return fmt.Errorf("offset %d was committed later", op.Offset)
 		}

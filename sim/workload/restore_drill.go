@@ -61,7 +61,7 @@ var restoredClusters = [][]rpc.Roles{
 
 // restoreDrill restores a backup in a world of its own, and sends the run's clients there.
 type restoreDrill struct {
-	*backup
+	*bucketCopy
 	c     *Crowd
 	seed  uint64
 	roles []rpc.Roles // by node; nil for a standalone server
@@ -78,8 +78,8 @@ type restoreDrill struct {
 	uploadsOnly bool
 }
 
-func newRestoreDrill(c *Crowd, b *backup, last lastWrites, rng *rand.Rand) *restoreDrill {
-	d := &restoreDrill{backup: b, c: c, last: last, original: c.w, delayed: map[check.Value]bool{}}
+func newRestoreDrill(c *Crowd, b *bucketCopy, last lastWrites, rng *rand.Rand) *restoreDrill {
+	d := &restoreDrill{bucketCopy: b, c: c, last: last, original: c.w, delayed: map[check.Value]bool{}}
 	d.seed = rng.Uint64() // the run's seed would repeat its UUIDs
 	if rng.IntN(3) == 0 {
 		d.roles = pick(rng, restoredClusters...)
@@ -90,7 +90,10 @@ func newRestoreDrill(c *Crowd, b *backup, last lastWrites, rng *rand.Rand) *rest
 // run restores the backup, and checks what the restored nodes serve and what they leave when they stop.
 func (d *restoreDrill) run() (err error) {
 	d.snapshot = newestSnapshot(d.objects)
-	if d.snapshot == nil && !d.stopped {
+	if d.isBackup() {
+		d.snapshot = newestBackup(d.objects)
+	}
+	if d.snapshot == nil && !d.isComplete() {
 		return nil // the store had been unavailable since the first start
 	} else if d.snapshot == nil {
 		return blame(oracleRestore, "the bucket has no intact snapshot")
@@ -106,9 +109,12 @@ func (d *restoreDrill) run() (err error) {
 			return err
 		}
 	}
-	if d.stopped {
+	switch {
+	case d.isBackup():
+		d.c.exercised.Add(WorkBackupRestores, 1)
+	case d.stopped:
 		d.c.exercised.Add(WorkCleanRestores, 1)
-	} else {
+	default:
 		d.c.exercised.Add(WorkCrashRestores, 1)
 	}
 	if d.lost != nil {
@@ -130,7 +136,9 @@ func (d *restoreDrill) enter() (leave func() error) {
 	}})
 	_ = w.RunUntil(d.at) // nothing runs yet
 	for _, key := range slices.Sorted(maps.Keys(d.objects)) {
-		w.PutObject(key, d.objects[key])
+		if !d.isBackup() { // the restore fills the bucket from the backup's target
+			w.PutObject(key, d.objects[key])
+		}
 	}
 	c := d.c
 	lead, hooks, told := c.lead, CrowdHooks{c.acked, c.state, c.ending, c.metadata}, c.told
@@ -198,7 +206,11 @@ func (d *restoreDrill) restore() error {
 			w.Calm()
 		}
 		err := w.Do(m, func(h host.Host, sc *host.Scope) (err error) {
-			d.report, err = node.Restore(sc, h, d.config(0, h), uuid.UUID{})
+			cfg := d.config(0, h)
+			if d.isBackup() {
+				cfg.Backup = &backupTarget{h: h, rng: stream(d.seed, "backup", int32(attempt)), objects: d.objects}
+			}
+			d.report, err = node.Restore(sc, h, cfg, uuid.UUID{})
 			return err
 		})
 		m.Kill()
@@ -241,7 +253,7 @@ func (d *restoreDrill) checkReport() error {
 	if d.stopped && len(d.report.Transactions.Partial) > 0 {
 		return blame(oracleRestore, "a clean stop was restored with %+v", d.report)
 	}
-	if !d.stopped && d.hasWholeWALs(d.snapshot) {
+	if !d.isComplete() && d.hasWholeWALs(d.snapshot) {
 		if len(d.report.Gaps) > 0 {
 			return blame(oracleRestore, "the object WALs are whole, but were restored with %+v", d.report)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // stoppedRun returns a short run that has ended, and the bucket as its stop left it.
-func stoppedRun(t *testing.T) (*run, *backup) {
+func stoppedRun(t *testing.T) (*run, *bucketCopy) {
 	s := Plain()
 	s.Duration, s.Crash = 2*time.Second, CrashSettings{}
 	s.Mistakes = MistakeSettings{RestoreAt: 1900 * time.Millisecond}
@@ -87,7 +87,7 @@ func TestCrashRestoreMayLoseOnlyReportedRecordsOutsideTheBucket(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			d := &restoreDrill{c: &r.Crowd, snapshot: newestSnapshot(final.objects), report: node.Restored{Gaps: x.gaps},
 				stored: contents{values: map[check.Value]bool{1: x.stored}}}
-			d.backup = &backup{acked: []ackedBatch{{partition: orders, offset: 5, values: []check.Value{1}}},
+			d.bucketCopy = &bucketCopy{acked: []ackedBatch{{partition: orders, offset: 5, values: []check.Value{1}}},
 				streams: final.streams,
 				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}}
 			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start}))
@@ -119,8 +119,8 @@ func TestCrashRestoreMayCutOnlyAnOpenTransactionAfterAGap(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			d := &restoreDrill{
-				backup: &backup{objects: map[string][]byte{"snapshot": {1}}},
-				stored: contents{values: map[check.Value]bool{1: true}, uploaded: map[check.Value]bool{}},
+				bucketCopy: &bucketCopy{objects: map[string][]byte{"snapshot": {1}}},
+				stored:     contents{values: map[check.Value]bool{1: true}, uploaded: map[check.Value]bool{}},
 				report: node.Restored{
 					Snapshot: "snapshot", Warnings: []string{warning}, Gaps: []node.Gap{{Topic: "orders", From: 2, To: 9}},
 				},
@@ -141,7 +141,7 @@ func TestCrashRestoreKeepsTheNewestUploadedOffset(t *testing.T) {
 		{Offset: 5, Outcome: check.Unknown, Call: 1, Return: check.NoReturn},
 		{Offset: 6, Outcome: check.OK, Call: 60, Return: 61},
 	}
-	d := &restoreDrill{c: &r.Crowd, backup: &backup{at: 50}, snapshot: newestSnapshot(final.objects),
+	d := &restoreDrill{c: &r.Crowd, bucketCopy: &bucketCopy{at: 50}, snapshot: newestSnapshot(final.objects),
 		stored: contents{commits: map[int64]bool{2: true}}}
 	const stale, phantom = "was committed later", "had not been committed"
 	verdicts := map[int64]string{-1: stale, 1: stale, 2: "", 3: "", 4: phantom, 5: "", 6: phantom, 7: phantom}
@@ -168,7 +168,7 @@ func TestCrashRestoreShowsOnlyCommittedTransactions(t *testing.T) {
 		{"aborted after its marker was lost", check.OK, 40, false, 9, ""},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			d := &restoreDrill{backup: &backup{at: 50}, report: node.Restored{Gaps: []node.Gap{{From: 2, To: 9}}}}
+			d := &restoreDrill{bucketCopy: &bucketCopy{at: 50}, report: node.Restored{Gaps: []node.Gap{{From: 2, To: 9}}}}
 			txns := []check.Txn{{Commit: x.commit, CommitCall: x.call, Writes: []check.TxnWrite{{Values: []check.Value{1}}}}}
 			log := &restoredLog{values: map[int64]check.Value{0: 1}, markers: []check.TxnMarker{{Offset: x.marker}}}
 			requireVerdict(t, x.want, d.judgeCommitted(txns, log, map[check.Value]bool{1: x.delivered}))

@@ -193,6 +193,9 @@ func (r *Runner) finish() error {
 		return r.topology.FinishDamaged()
 	}
 	c.outwaitClockErrors()
+	if err := c.awaitBackups(); err != nil {
+		return err
+	}
 	if err := c.Progress(); err != nil {
 		return err
 	}

@@ -100,7 +100,8 @@ type NodeSettings struct {
 
 	WALStore WALStoreSettings `json:"wal_store,omitzero"`
 
-	ProducerExpiration time.Duration `json:"producer_expiration_ns,omitempty"` // 0 = the default
+	ProducerExpiration time.Duration `json:"producer_expiration_ns,omitempty"`     // 0 = the default
+	DeletedRetention   time.Duration `json:"deleted_topic_retention_ns,omitempty"` // 0 = the default
 
 	WALCommit wal.CommitPolicy `json:"wal_commit,omitzero"`
 	NoLinger  bool             `json:"no_linger,omitempty"`  // an object WAL commits immediately under the zero WALCommit

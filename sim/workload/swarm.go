@@ -66,6 +66,7 @@ func Draw(seed uint64) Settings {
 	s.DrawDepartures(seed)
 	s.DrawOutage(stream(seed, "outage", 0), 6)
 	s.DrawProducerExpiration(seed)
+	s.DrawDeletedRetention(seed)
 	s.DrawWALStore(seed)
 	s.DrawZonalStores(seed)
 	s.DrawImport(seed)

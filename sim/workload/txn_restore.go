@@ -111,7 +111,7 @@ func (d *restoreDrill) commitRequested(t *check.Txn) bool {
 func (d *restoreDrill) judgeCommitted(txns []check.Txn, log *restoredLog, delivered map[check.Value]bool) error {
 	for i := range txns {
 		t := &txns[i]
-		acknowledged := t.Commit == check.OK && t.CommitReturn <= int64(d.at)
+		acknowledged := t.Commit == check.OK && t.CommitReturn <= d.requiredBy()
 		for _, w := range t.Writes {
 			for j, v := range w.Values {
 				at := w.Offset + int64(j)
@@ -119,7 +119,7 @@ func (d *restoreDrill) judgeCommitted(txns []check.Txn, log *restoredLog, delive
 					return fmt.Errorf("%s was delivered, but transaction %d had not committed", v, i)
 				}
 				required := acknowledged && log.values[at] == v && !d.removed.allow(log.Partition, at, v)
-				if required && !delivered[v] && !d.lostMarker(log, t.ProducerID, at) {
+				if required && !delivered[v] && (d.isBackup() || !d.lostMarker(log, t.ProducerID, at)) {
 					return fmt.Errorf("%s at offset %d was not delivered, but transaction %d has committed", v, at, i)
 				}
 			}

@@ -22,7 +22,7 @@ const (
 func RequiredWork(cluster bool) []string {
 	names := []string{WorkDeleteRecords, WorkExpired, WorkMerged, WorkManifests, check.WorkTxnReads,
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
-		WorkSeparateWALs, workSlabsBorrowed, workSlabsRepaid, workUnacknowledged, workLossyRestores}
+		WorkSeparateWALs, workSlabsBorrowed, workSlabsRepaid, workUnacknowledged, workLossyRestores, WorkBackupRestores}
 	if cluster {
 		names = append(names, resident.WorkServed)
 		names = append(names, zoneWork()...)

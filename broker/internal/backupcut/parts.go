@@ -39,6 +39,9 @@ func (s *Service) askAll(
 ) ([]manage.RangeEnd, error) {
 	ends, errs := make([][]manage.RangeEnd, len(brokers)), make([]error, len(brokers))
 	err := fanout.Each(sc, s.Host, len(brokers), max(len(brokers), 1), func(sc *host.Scope, i int) error {
+		if request.Step == stepPause && host.Buggify(s.Host, "broker.backup.late") {
+			_ = s.Host.Sleep(sc, pauseTimeout/2) // if sc has ended, so does the call
+		}
 		own := request
 		own.Epoch = brokers[i].epoch
 		body, _ := json.Marshal(own) // it has only strings and integers

@@ -66,6 +66,22 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store},
 	mutants: []mutant.ID{"restore-trims-log", "restore-loses-offsets"},
 }, {
+	ID: "backup", Title: "A backup has everything as of one moment", Checker: "Specification",
+	Method: "An operator backs up the running cluster under faults, and interrupts some runs. The restored cluster is " +
+		"judged as one read of all partitions, group offsets and transactions.",
+	Checkers: []string{"online:Backup"},
+	Unit:     "restores", checked: work(workload.WorkBackupRestores),
+	faults:  []faultClass{crashes, store},
+	mutants: []mutant.ID{"backup-unpaused", "backup-ends-ignored", "backup-holds-nothing"},
+}, {
+	ID: "undelete", Title: "An undeleted topic is as if it had never been deleted", Checker: "Undeleter",
+	Method: "A client deletes its topic and brings it back, also in the middle of transactions. Its records, the " +
+		"outcomes of its transactions and its committed offset are compared with what it was told.",
+	Checkers: []string{"online:Undelete"},
+	Unit:     "topics", checked: work(workload.WorkUndeleted),
+	faults:  []faultClass{crashes, store},
+	mutants: []mutant.ID{"kept-markers-dropped", "kept-offsets-forgotten"},
+}, {
 	ID: "lost-objects", Title: "Lost objects are reported and resolved", Checker: "Loss monitor",
 	Method: "Objects are deleted from the bucket. Each must be reported, no other may be, and consumers must reach the " +
 		"end once it is back or its loss is accepted.",

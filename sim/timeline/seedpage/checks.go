@@ -231,6 +231,10 @@ var meanings = map[string]meaning{
 		"A node served from a bucket or a data directory that was not its own", "", []int{48, 57}},
 	"online:Restore": {
 		"A cluster that was restored from the bucket contradicts the original", "", []int{51}},
+	"online:Backup": {
+		"A backup failed, or is not the cluster as of one moment", "", []int{124, 125}},
+	"online:Undelete": {
+		"An undeleted topic differs from what its client was told", "", []int{126}},
 	"online:Journal": {
 		"A diskless server applied metadata that its journal does not have", "", []int{63}},
 	"online:FalseLoss": {

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -25,14 +26,15 @@ import (
 // manifestMagic begins a manifest, docs/internals/format/manifest.md.
 const manifestMagic = "weir.man"
 
-// backup is a copy of the bucket, with what clients had been told and had asked for when it was taken. A restore is
+// bucketCopy is a copy of the bucket, with what clients had been told and had asked for when it was taken. A restore is
 // judged by nothing else.
-type backup struct {
+type bucketCopy struct {
 	at      host.Time
-	stopped bool   // every node had stopped cleanly
-	damaged bool   // it has lost a manifest, a snapshot or data objects
-	lost    []byte // those data objects, one after the other
-	lostNew bool   // the snapshot knows none of them
+	begun   host.Time // of a weir backup, which has all that was acknowledged by then; see backup.go
+	stopped bool      // every node had stopped cleanly
+	damaged bool      // it has lost a manifest, a snapshot or data objects
+	lost    []byte    // those data objects, one after the other
+	lostNew bool      // the snapshot knows none of them
 	objects map[string][]byte
 	zonal   zonalstores.Backup
 	acked   []ackedBatch
@@ -42,11 +44,17 @@ type backup struct {
 	messages []StoredMessage
 }
 
-// newBackup copies the bucket. The ledger must have just been audited, which settles what retention has removed.
-func newBackup(c *Crowd, ledger *Ledger, stopped bool) *backup {
-	return &backup{at: c.w.Now(), stopped: stopped, objects: copyBucket(c.w), acked: slices.Clone(ledger.acked),
+// newBucketCopy copies the bucket. The ledger must have just been audited, which settles what retention has removed.
+func newBucketCopy(c *Crowd, ledger *Ledger, stopped bool) *bucketCopy {
+	return &bucketCopy{at: c.w.Now(), stopped: stopped, objects: copyBucket(c.w), acked: slices.Clone(ledger.acked),
 		streams: ledger.streams, removed: c.removals(), messages: storedMessages(c, time.Hour), zonal: c.zonal.Backup()}
 }
+
+// requiredBy returns the time up to which an acknowledged change counts.
+func (b *bucketCopy) requiredBy() int64 { return int64(cmp.Or(b.begun, b.at)) }
+
+// isComplete reports whether nothing may be missing that was acknowledged by requiredBy.
+func (b *bucketCopy) isComplete() bool { return b.stopped || b.isBackup() }
 
 // copyBucket leaves out what the store has altered. Such an upload has failed, but scan would find its records.
 func copyBucket(w *sim.World) map[string][]byte {
@@ -71,7 +79,7 @@ func isSnapshot(key string, _ []byte) bool {
 
 // damage may do three things that docs/operate/recovery.md says a restore survives: corrupt the newest of several
 // snapshots, remove a manifest, and remove data objects.
-func (b *backup) damage(rng *rand.Rand) {
+func (b *bucketCopy) damage(rng *rand.Rand) {
 	if rng.IntN(2) == 0 && !b.damaged && b.loseUnnoticeably() {
 		return // any other damage would make the restore skip offsets anyway
 	}
@@ -88,7 +96,7 @@ func (b *backup) damage(rng *rand.Rand) {
 	}
 }
 
-func (b *backup) lose(key string) {
+func (b *bucketCopy) lose(key string) {
 	b.lost = slices.Concat(b.lost, b.objects[key])
 	b.damaged = true
 	delete(b.objects, key)
@@ -97,7 +105,7 @@ func (b *backup) lose(key string) {
 // loseUnnoticeably removes objects that only the lost metadata knew, without leaving a gap after the newest sequence
 // that the snapshot has. Those are an upload that a later commit had overtaken, or else all uploads of a broker after
 // its first new one. It reports whether there were any.
-func (b *backup) loseUnnoticeably() bool {
+func (b *bucketCopy) loseUnnoticeably() bool {
 	snapshot := newestSnapshot(b.objects)
 	if snapshot == nil {
 		return false
@@ -121,7 +129,7 @@ func (b *backup) loseUnnoticeably() bool {
 }
 
 // newUploads returns the keys and the ascending sequences of a broker's objects that a snapshot does not know yet.
-func (b *backup) newUploads(snapshot *metadata.State, x metadata.Broker) (keys []string, sequences []uint64) {
+func (b *bucketCopy) newUploads(snapshot *metadata.State, x metadata.Broker) (keys []string, sequences []uint64) {
 	bySequence := map[uint64]string{}
 	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
 		_, id, err := metadata.ParseKey(key)
@@ -149,7 +157,7 @@ func awaitsCommit(snapshot *metadata.State, id metadata.ObjectID) bool {
 }
 
 // onlyUploads returns the keys of the data objects whose records are in no other. So none is a merge's leftover.
-func (b *backup) onlyUploads() []string {
+func (b *bucketCopy) onlyUploads() []string {
 	keys := matchingKeys(b.objects, func(key string, _ []byte) bool {
 		_, _, err := metadata.ParseKey(key)
 		return err == nil
@@ -171,7 +179,7 @@ func (b *backup) onlyUploads() []string {
 
 // fallBackTo adds the snapshots of an earlier backup, as if their deletion had been lost, and corrupts the newer ones.
 // The restore must then find all uploads, merges and deletions since by itself.
-func (b *backup) fallBackTo(earlier *backup) {
+func (b *bucketCopy) fallBackTo(earlier *bucketCopy) {
 	old := matchingKeys(earlier.objects, isSnapshot)
 	if len(old) == 0 || !b.zonal.AllMarked() {
 		return
@@ -184,7 +192,7 @@ func (b *backup) fallBackTo(earlier *backup) {
 	}
 }
 
-func (b *backup) corrupt(key string) {
+func (b *bucketCopy) corrupt(key string) {
 	data := slices.Clone(b.objects[key])
 	data[len(data)/2] ^= 1
 	b.objects[key], b.damaged = data, true
@@ -202,7 +210,7 @@ func newestSnapshot(objects map[string][]byte) *metadata.State {
 
 // hasWholeWALs reports whether the backup proves that it has every acknowledged record: all brokers that ran are in the
 // snapshot and write object WALs, no key is missing between others, and no WAL was trimmed after the snapshot.
-func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
+func (b *bucketCopy) hasWholeWALs(snapshot *metadata.State) bool {
 	keys := slices.Sorted(maps.Keys(b.zonal.AsOneBucket(b.objects)))
 	cluster, _ := snapshot.Cluster()
 	nextClaim := fmt.Sprintf("clusters/%s/epochs/%016x", cluster, snapshot.Progress().Epoch+1)
@@ -242,7 +250,7 @@ func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 
 // hasEveryNewUpload reports whether the backup has each object that a broker can have committed between the snapshot
 // and its newest upload.
-func (b *backup) hasEveryNewUpload(snapshot *metadata.State, x metadata.Broker) bool {
+func (b *bucketCopy) hasEveryNewUpload(snapshot *metadata.State, x metadata.Broker) bool {
 	_, sequences := b.newUploads(snapshot, x)
 	if len(sequences) == 0 {
 		return true
@@ -270,7 +278,7 @@ type contents struct {
 }
 
 // scan searches the data objects, and the object WALs that the snapshot knows.
-func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
+func (b *bucketCopy) scan(snapshot *metadata.State, topicID [16]byte) contents {
 	found := contents{values: map[check.Value]bool{}, uploaded: map[check.Value]bool{}, commits: map[int64]bool{}}
 	fenced := map[uuid.UUID]bool{} // nothing behind a tombstone was acknowledged
 	objects := b.zonal.AsOneBucket(b.objects)
@@ -310,7 +318,7 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 
 // acknowledgedWALs returns the WAL that held each record when it was acknowledged, where that is known. A copy in any
 // other WAL is from a producer's failed attempt, and a restore must ignore it.
-func (b *backup) acknowledgedWALs() map[check.Value]uuid.UUID {
+func (b *bucketCopy) acknowledgedWALs() map[check.Value]uuid.UUID {
 	wals := map[check.Value]uuid.UUID{}
 	for _, batch := range b.acked {
 		for _, v := range batch.values {
