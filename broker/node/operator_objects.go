@@ -29,6 +29,8 @@ type Lost struct {
 	// Accepting names the operator who has asked to accept the loss. It is set until a broker has checked the object
 	// again.
 	Accepting string `json:"accepting,omitempty"`
+	// Deleted says that the topic is deleted, and kept only so that it can be brought back.
+	Deleted bool `json:"deleted,omitempty"`
 
 	object metadata.ObjectID
 	stream uint64
@@ -56,7 +58,7 @@ func describeLosses(s *metadata.State, losses []metadata.Loss) (list []Lost) {
 			list = append(list, Lost{
 				Topic: s.TopicName(p.Topic), Partition: p.Partition, From: x.Start, To: x.End, Key: key,
 				Manifest: l.Manifest, Missing: l.Missing, State: s.HoldsState(x.Extent), Accepting: x.Operator,
-				object: l.Object, stream: x.Stream, losses: s.StateLosses(x.Stream),
+				Deleted: p.Deleting, object: l.Object, stream: x.Stream, losses: s.StateLosses(x.Stream),
 			})
 		}
 	}

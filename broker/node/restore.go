@@ -104,10 +104,11 @@ func rebuildFromBucket(sc *host.Scope, n *Node, disk uuid.UUID) (restore.Result,
 		return restore.Result{}, err
 	}
 	n.wals.SetData(n.bucket())
-	if err := refuseRunning(sc, n); err != nil {
+	// This check comes first, so that the operator waits for the ping only once, after confirming.
+	if err := requireStopped(sc, n); err != nil {
 		return restore.Result{}, err
 	}
-	if err := requireStopped(sc, n); err != nil {
+	if err := refuseRunning(sc, n); err != nil {
 		return restore.Result{}, err
 	}
 	return restore.Run(sc, &n.wals.WALStores, disk, broker.EndTransactions)
@@ -145,7 +146,8 @@ func requireStopped(sc *host.Scope, n *Node) error {
 	}
 	return fmt.Errorf("%w, and a restore would stop it and lose the records that it has not uploaded. The bucket shows "+
 		"no clean stop of:\n  %s\nCheck on their machines that every node has stopped, and that nothing starts one again. "+
-		"Then repeat the command with --confirm-stopped", ErrMayBeRunning, strings.Join(brokers, "\n  "))
+		"To replace only one node, join it with a new --data instead. Otherwise repeat the command with --confirm-stopped",
+		ErrMayBeRunning, strings.Join(brokers, "\n  "))
 }
 
 func (n *Node) requireEmpty(sc *host.Scope) error {

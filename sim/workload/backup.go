@@ -48,6 +48,9 @@ type backupOperator struct {
 }
 
 func (m *Mistakes) startBackups() {
+	if m.c.settings.corruptsOnlyCopy() { // weir backup rightly refuses a cluster that has lost records
+		return
+	}
 	o := &backupOperator{m: m, rng: stream(m.c.plan.Seed, "backup", 0)}
 	m.c.backups = o
 	m.c.w.Machine(backupMachine).Boot(func(h host.Host, sc *host.Scope) {
@@ -78,6 +81,14 @@ func (c *Crowd) awaitBackups() error {
 	})
 }
 
+// restoreTarget restores what the operator's backups have left in the target.
+func (m *Mistakes) restoreTarget() error {
+	if m.c.backups == nil {
+		return nil
+	}
+	return newRestoreDrill(m.c, m.c.backups.judged, m.last, stream(m.c.plan.Seed, "restore", 1)).run()
+}
+
 func (o *backupOperator) run(sc *host.Scope) error {
 	var begun *bucketCopy
 	for range pick(o.rng, 1, 1, 2, 3) {
@@ -88,7 +99,7 @@ func (o *backupOperator) run(sc *host.Scope) error {
 		if err := o.backUp(sc, backupPatience); err != nil {
 			return err
 		}
-		if err := o.h.Sleep(sc, between(o.rng, 0, time.Second)); err != nil {
+		if err := o.h.Sleep(sc, between(o.rng, time.Millisecond, time.Second)); err != nil {
 			return err
 		}
 	}
@@ -210,6 +221,9 @@ func (d *restoreDrill) judgeBackup(logs []*restoredLog) error {
 		restored[log.Partition] = log
 	}
 	for _, b := range d.acked {
+		if len(b.values) == 0 {
+			continue
+		}
 		required := isCataloged(b.partition.Topic) && !d.removed.allow(b.partition, b.offset, b.values[0])
 		if required && restored[b.partition] == nil {
 			return blame(oracleBackup, "%s was acknowledged in %s, which the backup lacks", b.values[0], b.partition)
@@ -219,7 +233,8 @@ func (d *restoreDrill) judgeBackup(logs []*restoredLog) error {
 	for i := range d.c.history.Ops {
 		op := &d.c.history.Ops[i]
 		log := restored[op.Partition]
-		if op.Kind != check.Produce || op.Outcome != check.OK || op.Offset == UnknownOffset || log == nil {
+		acknowledged := op.Kind == check.Produce && op.Outcome == check.OK && op.Offset != UnknownOffset
+		if !acknowledged || len(op.Values) == 0 || log == nil {
 			continue
 		}
 		if log.values[op.Offset] == op.Values[0] {

@@ -41,7 +41,9 @@ func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int) error {
 		lost := recordedLosses(d.t)
 		for _, x := range lost {
 			keys = slices.DeleteFunc(keys, func(key string) bool { return key == x.Key })
-			d.touched[check.Partition{Topic: x.Topic, Index: x.Partition}] = true
+			if !x.Deleted {
+				d.touched[check.Partition{Topic: x.Topic, Index: x.Partition}] = true
+			}
 		}
 		if len(keys) > 0 && polls%20 == 0 { // a new checkpoint may have replaced all that one held
 			needed := append(namedIn(d.t.Look(fsck.Options{Quick: true})), d.corrupted)

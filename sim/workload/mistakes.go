@@ -153,7 +153,7 @@ func (m *Mistakes) restoreBackups() error {
 			return fmt.Errorf("restore after %s: %w", when, err)
 		}
 	}
-	if err := newRestoreDrill(m.c, m.c.backups.judged, m.last, stream(m.c.plan.Seed, "restore", 1)).run(); err != nil {
+	if err := m.restoreTarget(); err != nil {
 		return fmt.Errorf("restore of a backup: %w", err)
 	}
 	if m.skewed == nil {

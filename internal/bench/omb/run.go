@@ -23,6 +23,8 @@ type Cluster struct {
 	Name    string
 	Driver  Driver
 	Connect []kgo.Opt // seed brokers, TLS and SASL
+	// Purge, if set, removes the data that the cluster keeps of a deleted topic.
+	Purge func(ctx context.Context, client *kgo.Client, topic string)
 }
 
 // Plan is a workload and how to run it.
@@ -76,7 +78,11 @@ func (s *session) Open(ctx context.Context, rec *loadgen.Recorder) (_ []loadgen.
 		return nil, err
 	}
 	s.recorder = rec
-	s.resources = newResources(kadm.NewClient(s.admin))
+	s.resources = newResources(kadm.NewClient(s.admin), func(ctx context.Context, topic string) {
+		if s.cluster.Purge != nil {
+			s.cluster.Purge(ctx, s.admin, topic)
+		}
+	})
 	connected, disconnect := context.WithCancel(context.WithoutCancel(ctx))
 	s.disconnect = disconnect
 	if err := s.resources.createTopics(ctx, s.plan.Workload, s.cluster.Driver); err != nil {

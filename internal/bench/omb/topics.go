@@ -20,13 +20,14 @@ const (
 // resources are the topics and groups that a run has created, or may have.
 type resources struct {
 	admin          *kadm.Client
+	purge          func(ctx context.Context, topic string)
 	prefix         string
 	topics, groups []string
 }
 
-func newResources(admin *kadm.Client) *resources {
+func newResources(admin *kadm.Client, purge func(ctx context.Context, topic string)) *resources {
 	admin.SetTimeoutMillis(int32(adminTimeout.Milliseconds()))
-	return &resources{admin: admin, prefix: "weir-bench-" + strings.ToLower(rand.Text()[:12])}
+	return &resources{admin: admin, purge: purge, prefix: "weir-bench-" + strings.ToLower(rand.Text()[:12])}
 }
 
 // createTopics does not abandon a request when ctx ends: the deletion could overtake it.
@@ -72,6 +73,9 @@ func (r *resources) remove(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("delete the benchmark's topics: %w; delete %s-* by hand", err, r.prefix)
+	}
+	for _, topic := range r.topics {
+		r.purge(ctx, topic)
 	}
 	if len(r.groups) > 0 {
 		_, _ = r.admin.DeleteGroups(ctx, r.groups...) // a group that stays is empty, and expires

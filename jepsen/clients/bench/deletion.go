@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
 	"github.com/weirmq/weir/internal/bench/benchtable"
 	"github.com/weirmq/weir/internal/bench/loadgen"
 	"github.com/weirmq/weir/internal/bench/omb"
@@ -79,6 +80,9 @@ func (d *deletion) compareWindows(ctx context.Context, topic string) error {
 	deleted := make(chan error, 1)
 	go func() {
 		_, err := kadm.NewClient(d.producer).DeleteTopic(ctx, topic)
+		if err == nil {
+			_, err = kafkaops.PurgeTopic(ctx, d.producer, topic, "")
+		}
 		deleted <- err
 	}()
 	during, err := d.sendFor(ctx, deletionWindow)

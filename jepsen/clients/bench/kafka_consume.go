@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/weirmq/weir/broker/kafkaops"
 	"github.com/weirmq/weir/internal/bench/omb"
 )
 
@@ -49,7 +50,10 @@ func (c comparison) compareConsume(ctx context.Context, load omb.TunedLoad) ([][
 			return nil, err
 		}
 		defer producer.Close()
-		defer kadm.NewClient(producer).DeleteTopic(ctx, b.topic) //nolint:errcheck // it only frees disk space early
+		defer func() { // this only frees disk space early
+			_, _ = kadm.NewClient(producer).DeleteTopic(ctx, b.topic)
+			_, _ = kafkaops.PurgeTopic(ctx, producer, b.topic, "")
+		}()
 		if err := b.write(ctx, producer); err != nil {
 			return nil, fmt.Errorf("%s: %w", on.name, err)
 		}

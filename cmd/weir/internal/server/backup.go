@@ -99,7 +99,8 @@ func runBackup(
 		return none, err
 	}
 	defer client.Close()
-	h, err := oshost.New(oshost.Config{Data: os.TempDir(), Node: machineName, Log: slog.NewTextHandler(cmd.ErrOrStderr(), nil)})
+	log := slog.NewTextHandler(cmd.ErrOrStderr(), nil)
+	h, err := oshost.New(oshost.Config{Data: os.TempDir(), Node: machineName, Log: log})
 	if err != nil {
 		return none, err
 	}

@@ -177,6 +177,9 @@ func printLostObjects(out io.Writer, lost []node.Lost) error {
 		if x.Manifest {
 			why += " manifest"
 		}
+		if x.Deleted {
+			why += "; the topic is deleted, and weir topic delete --purge ends the loss"
+		}
 		if x.Accepting != "" {
 			why += "; " + x.Accepting + " has asked to accept the loss"
 		}

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -9,7 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/profile"
 	"github.com/weirmq/weir/internal/bench/omb"
@@ -58,7 +61,7 @@ func (o *benchOptions) clusters(cmd *cobra.Command, files []string,
 		drivers, conns = append(drivers, other), append(conns, &conn)
 	}
 	for i, conn := range conns {
-		c := omb.Cluster{Name: conn.Brokers, Driver: drivers[i]}
+		c := omb.Cluster{Name: conn.Brokers, Driver: drivers[i], Purge: purgeBenchTopic}
 		if c.Driver.Name != "" {
 			c.Name = fmt.Sprintf("%s (%s)", c.Driver.Name, conn.Brokers)
 		}
@@ -85,4 +88,9 @@ func withDriverSecurity(conn cli.ClientOptions, file omb.Connection) cli.ClientO
 		conn.Mechanism, conn.User, conn.Password = file.Mechanism, file.User, file.Password
 	}
 	return conn
+}
+
+// purgeBenchTopic ignores failures, because other brokers know no purge, and weir purges the topic later by itself.
+func purgeBenchTopic(ctx context.Context, client *kgo.Client, topic string) {
+	_, _ = kafkaops.PurgeTopic(ctx, client, topic, "")
 }
