@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 )
@@ -53,10 +52,10 @@ type Lag struct {
 }
 
 const (
-	// groupsAtOnce bounds the groups whose members are asked for at a time.
-	groupsAtOnce = 8
-	// groupsPerFetch bounds the groups whose offsets one response has.
-	groupsPerFetch = 64
+	// requestsAtOnce bounds the requests that are in flight for a list of groups or partitions.
+	requestsAtOnce = 8
+	// groupsPerRequest bounds the groups whose members or offsets one response has.
+	groupsPerRequest = 64
 )
 
 // Described is a group, or the reason why it has no description.
@@ -71,27 +70,35 @@ func DescribeGroup(ctx context.Context, client *kgo.Client, name string) (*Group
 	return d.Group, d.Err
 }
 
-// DescribeGroups is DescribeGroup for each name. The groups share the requests for offsets, each of which may cost a
-// broker a round trip to its object store.
+// DescribeGroups is DescribeGroup for each name. The groups share their requests, each of which may cost a broker a
+// round trip to its object store.
 func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) []Described {
+	return describeGroups(ctx, client, names, func(string) bool { return true })
+}
+
+// describeGroups asks for RocketMQ's part only if mayBeRocketMQ, because that takes a request for each group.
+func describeGroups(
+	ctx context.Context, client *kgo.Client, names []string, mayBeRocketMQ func(name string) bool,
+) []Described {
 	list := make([]Described, len(names))
-	eachGroup(len(names), func(i int) { list[i].Group, list[i].Err = describeMembers(ctx, client, names[i]) })
-	var committing []*Described
-	for i, d := range list {
-		if d.Err == nil && d.Group.Type != TypeShare && d.Group.State != stateDead {
-			committing = append(committing, &list[i])
+	batches := slices.Collect(slices.Chunk(names, groupsPerRequest))
+	readers := make([][]progress, len(batches))
+	inParallel(len(batches), func(i int) {
+		batch := list[i*groupsPerRequest:][:len(batches[i])]
+		found := describeMembers(ctx, client, batches[i])
+		for j, name := range batches[i] {
+			batch[j] = found[name]
 		}
-	}
-	for some := range slices.Chunk(committing, groupsPerFetch) {
-		measureLags(ctx, client, some)
-	}
-	eachGroup(len(names), func(i int) { list[i].finish(ctx, client) })
+		readers[i] = fetchProgress(ctx, client, batch)
+	})
+	compareWithLogs(ctx, client, slices.Concat(readers...))
+	inParallel(len(names), func(i int) { list[i].finish(ctx, client, mayBeRocketMQ(names[i])) })
 	return list
 }
 
-func eachGroup(count int, step func(i int)) {
+func inParallel(count int, step func(i int)) {
 	var tasks errgroup.Group
-	tasks.SetLimit(groupsAtOnce)
+	tasks.SetLimit(requestsAtOnce)
 	for i := range count {
 		tasks.Go(func() error {
 			step(i)
@@ -102,10 +109,10 @@ func eachGroup(count int, step func(i int)) {
 }
 
 // finish adds what RocketMQ's clients know of a classic group, and leaves either a group or an error.
-func (d *Described) finish(ctx context.Context, client *kgo.Client) {
+func (d *Described) finish(ctx context.Context, client *kgo.Client, mayBeRocketMQ bool) {
 	g := d.Group
 	if d.Err == nil && g.Type == TypeClassic {
-		if len(g.Members) == 0 {
+		if len(g.Members) == 0 && mayBeRocketMQ {
 			g.addRocketMQ(rocketMQGroup(ctx, client, g.Name))
 		}
 		if g.State == stateDead {
@@ -115,54 +122,4 @@ func (d *Described) finish(ctx context.Context, client *kgo.Client) {
 	if d.Err != nil {
 		d.Group = nil
 	}
-}
-
-// describeMembers returns a group without its offsets, unless it is a share group.
-func describeMembers(ctx context.Context, client *kgo.Client, name string) (*Group, error) {
-	adm := kadm.NewClient(client)
-	// An error here may come from a broker that predates consumer groups. describeClassicGroup reports any other.
-	described, _ := adm.DescribeConsumerGroups(ctx, name)
-	if g, ok := described[name]; ok && g.Err == nil {
-		return describeConsumerGroup(TypeConsumer, g), nil
-	}
-	if g, ok := findShareGroup(ctx, adm, name); ok {
-		return describeShareGroup(ctx, adm, g)
-	}
-	if g, ok := findStreamsGroup(ctx, client, name); ok {
-		return describeStreamsGroup(ctx, client, g)
-	}
-	return describeClassicGroup(ctx, adm, name)
-}
-
-func describeClassicGroup(ctx context.Context, adm *kadm.Client, name string) (*Group, error) {
-	described, err := adm.DescribeGroups(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	g := described[name]
-	if errors.Is(g.Err, kerr.GroupIDNotFound) {
-		g.State = stateDead // as older versions of the request say
-	} else if g.Err != nil {
-		return nil, g.Err
-	}
-	d := &Group{Name: name, Type: TypeClassic, State: g.State, Protocol: g.Protocol, notFound: g.Err}
-	for _, m := range g.Members {
-		member := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost}
-		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			for _, t := range assigned.Topics {
-				member.Assignment.Add(t.Topic, t.Partitions...)
-			}
-		}
-		d.Members = append(d.Members, member)
-	}
-	return d, nil
-}
-
-// describeConsumerGroup describes a KIP-848 group.
-func describeConsumerGroup(groupType string, g kadm.DescribedConsumerGroup) *Group {
-	d := &Group{Name: g.Group, Type: groupType, State: g.State, Protocol: g.AssignorName}
-	for _, m := range g.Members {
-		d.Members = append(d.Members, Member{m.MemberID, m.ClientID, m.ClientHost, m.Assignment})
-	}
-	return d
 }

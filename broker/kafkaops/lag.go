@@ -1,6 +1,7 @@
 package kafkaops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -28,6 +29,21 @@ func (g *Group) TotalLag() (total int64) {
 	return total
 }
 
+// TotalLags returns the TotalLag of each group, and the first reason why a group could not be described. Of RocketMQ's
+// gRPC groups it knows only those in grpcGroups.
+func TotalLags(ctx context.Context, client *kgo.Client, names []string, grpcGroups map[string]bool) ([]int64, error) {
+	lags := make([]int64, len(names))
+	var reason error
+	for i, d := range describeGroups(ctx, client, names, func(name string) bool { return grpcGroups[name] }) {
+		lags[i] = -1
+		reason = cmp.Or(reason, d.Err)
+		if d.Err == nil {
+			lags[i] = d.Group.TotalLag()
+		}
+	}
+	return lags, reason
+}
+
 // progress is what a group has committed, and what its members read.
 type progress struct {
 	*Described
@@ -49,23 +65,27 @@ func progressOf(d *Described, commits kadm.OffsetResponses) progress {
 	return p
 }
 
-// measureLags sets Offsets or Err of groups that have their Members.
-func measureLags(ctx context.Context, client *kgo.Client, groups []*Described) {
+// fetchProgress returns the progress of the groups that commit offsets, or sets their Err.
+func fetchProgress(ctx context.Context, client *kgo.Client, groups []Described) (list []progress) {
+	var committing []*Described
 	var names []string
-	for _, d := range groups {
-		names = append(names, d.Group.Name)
+	for i, d := range groups {
+		if d.Err == nil && d.Group.Type != TypeShare && d.Group.State != stateDead {
+			committing = append(committing, &groups[i])
+			names = append(names, d.Group.Name)
+		}
 	}
 	fetched := kadm.NewClient(client).FetchManyOffsets(ctx, names...)
-	var list []progress
-	for _, d := range groups {
+	for _, d := range committing {
 		d.Err = fetched[d.Group.Name].Err
 		if d.Err == nil {
 			list = append(list, progressOf(d, fetched[d.Group.Name].Fetched))
 		}
 	}
-	compareWithLogs(ctx, client, list)
+	return list
 }
 
+// compareWithLogs sets Offsets or Err of each group.
 func compareWithLogs(ctx context.Context, client *kgo.Client, list []progress) {
 	all := kadm.TopicsSet{}
 	for _, p := range list {
@@ -75,14 +95,15 @@ func compareWithLogs(ctx context.Context, client *kgo.Client, list []progress) {
 		return // the requests would list every topic
 	}
 	logs, err := listLogs(ctx, client, all.Topics())
-	for i, p := range list {
-		switch {
-		case err == nil:
+	if isDenial(err) && len(list) > 1 { // one topic that the user may not describe must not hide the other groups
+		compareWithLogs(ctx, client, list[:len(list)/2])
+		compareWithLogs(ctx, client, list[len(list)/2:])
+		return
+	}
+	for _, p := range list {
+		p.Err = err
+		if err == nil {
 			p.Group.Offsets = logs.lagsOf(p)
-		case len(list) == 1:
-			p.Err = err
-		default: // one topic that the user may not describe must not hide the lag of the other groups
-			compareWithLogs(ctx, client, list[i:i+1])
 		}
 	}
 }

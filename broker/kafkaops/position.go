@@ -15,7 +15,8 @@ import (
 )
 
 // PositionHelp lists the forms of a Position.
-const PositionHelp = "start, end, an offset, -N for the last N, an RFC 3339 time, or an age such as 2h"
+const PositionHelp = "start, end, an offset, -N for the last N, " +
+	"a time such as '2026-01-31 12:00' (UTC unless it has a zone), or an age such as 2h"
 
 // Position, which can be a flag, selects an offset in each partition. The zero value is the log start offset.
 type Position struct {
@@ -62,13 +63,28 @@ func (p *Position) Set(s string) error {
 		p.n = max(0, time.Now().Add(-age.Abs()).UnixMilli())
 		return nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if t, err := time.Parse(layout, s); err == nil {
-			p.n = max(0, t.UnixMilli())
-			return nil
+	t, err := parseTime(s)
+	if err != nil {
+		return err
+	}
+	p.n = max(0, t.UnixMilli())
+	return nil
+}
+
+// parseTime reads a date, with an optional time of day and then an optional zone.
+func parseTime(s string) (time.Time, error) {
+	s = strings.TrimSuffix(strings.ToUpper(s), " UTC")
+	s = strings.ReplaceAll(strings.Replace(s, " ", "T", 1), " ", "")
+	for _, layout := range []string{
+		time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05", "2006-01-02T15:04Z07:00", time.RFC3339,
+		"2006-01-02T15:04Z0700", "2006-01-02T15:04:05Z0700",
+	} {
+		t, err := time.Parse(layout, s)
+		if err == nil {
+			return t, nil
 		}
 	}
-	return errors.New("expected " + PositionHelp)
+	return time.Time{}, errors.New("expected " + PositionHelp)
 }
 
 // Offset is the position for partitions that are not resolved in advance.

@@ -38,7 +38,7 @@ type OffsetChange struct {
 }
 
 func currentOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.OffsetResponses, error) {
-	if _, share := findShareGroup(ctx, adm, group); share {
+	if isShareGroup(ctx, adm, group) {
 		return shareStartOffsets(ctx, adm, group)
 	}
 	return adm.FetchOffsets(ctx, group)
@@ -93,7 +93,7 @@ func CommitReset(ctx context.Context, adm *kadm.Client, group string, changes []
 			Topic: c.Topic, Partition: c.Partition, At: c.Offset, LeaderEpoch: -1, Metadata: broker.ResetMetadata,
 		})
 	}
-	if _, share := findShareGroup(ctx, adm, group); share {
+	if isShareGroup(ctx, adm, group) {
 		return resetShareGroup(ctx, adm, group, offsets)
 	}
 	results, err := adm.CommitOffsets(ctx, group, offsets)

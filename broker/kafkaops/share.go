@@ -8,14 +8,28 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// findShareGroup reports whether name is a share group. It hides errors, which may come from a broker that predates
-// share groups; the caller's next request for the group reports any other.
-func findShareGroup(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedShareGroup, bool) {
+// isShareGroup hides errors, which may come from a broker that predates share groups. The caller's next request for
+// the group reports any other.
+func isShareGroup(ctx context.Context, adm *kadm.Client, name string) bool {
 	described, _ := adm.DescribeShareGroups(ctx, name)
 	g, ok := described[name]
-	return g, ok && g.Err == nil
+	return ok && g.Err == nil
+}
+
+func findShareGroups(ctx context.Context, client *kgo.Client, names []string) (map[string]Described, error) {
+	adm := kadm.NewClient(client)
+	described, err := adm.DescribeShareGroups(ctx, names...)
+	found := map[string]Described{}
+	for name, g := range described {
+		if g.Err == nil {
+			group, failure := describeShareGroup(ctx, adm, g)
+			found[name] = Described{group, failure}
+		}
+	}
+	return found, err
 }
 
 func fetchShareOffsets(ctx context.Context, adm *kadm.Client, name string) (kadm.ShareOffsets, error) {

@@ -9,22 +9,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// findStreamsGroup reports whether name is a streams group. It hides errors, which may come from a broker that predates
-// streams groups; the caller's next request for the group reports any other.
-func findStreamsGroup(
-	ctx context.Context, client *kgo.Client, name string,
-) (*kmsg.StreamsGroupDescribeResponseGroup, bool) {
-	coordinator := kadm.NewClient(client).FindGroupCoordinators(ctx, name)[name]
-	if coordinator.Err != nil {
-		return nil, false
+// findStreamsGroups returns no error: the next finder meets any that concerns a classic group.
+func findStreamsGroups(ctx context.Context, client *kgo.Client, names []string) (map[string]Described, error) {
+	byCoordinator := map[int32][]string{}
+	for name, coordinator := range kadm.NewClient(client).FindGroupCoordinators(ctx, names...) {
+		if coordinator.Err == nil {
+			byCoordinator[coordinator.NodeID] = append(byCoordinator[coordinator.NodeID], name)
+		}
 	}
-	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{name}}
-	resp, err := req.RequestWith(ctx, client.Broker(int(coordinator.NodeID)))
-	if err != nil || len(resp.Groups) != 1 {
-		return nil, false
+	found := map[string]Described{}
+	for id, groups := range byCoordinator {
+		req := &kmsg.StreamsGroupDescribeRequest{Groups: groups}
+		resp, err := req.RequestWith(ctx, client.Broker(int(id)))
+		if err != nil {
+			continue
+		}
+		for _, g := range resp.Groups {
+			if g.ErrorCode == 0 && g.Topology != nil {
+				group, failure := describeStreamsGroup(ctx, client, &g)
+				found[g.Group] = Described{group, failure}
+			}
+		}
 	}
-	g := &resp.Groups[0]
-	return g, g.ErrorCode == 0 && g.Topology != nil
+	return found, nil
 }
 
 // describeStreamsGroup describes a streams group like a consumer group, whose members own the input partitions of

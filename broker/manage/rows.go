@@ -17,6 +17,9 @@ type Connection struct {
 	Zone     string `json:"zone"`   // empty if unknown
 	Since    int64  `json:"since"`
 
+	// OldPassword says that the user's password has been set since this connection logged in.
+	OldPassword bool `json:"oldPassword,omitempty"`
+
 	// UnmatchedZone is a zone in the client's name, rack or subnet that is no broker's rack.
 	UnmatchedZone string `json:"unmatchedZone,omitempty"`
 

@@ -111,6 +111,13 @@ type Client struct {
 	Identity
 	control *Control
 	limits  atomic.Pointer[resolvedLimits]
+	// password is Users.passwordVersion at the login, or 0 if the client has not logged in with a password.
+	password uint64
+}
+
+// HasOldPassword reports whether the user's password has been set since the client logged in with one.
+func (c *Client) HasOldPassword() bool {
+	return c.password != 0 && c.password != c.control.Users.passwordVersion(c.User())
 }
 
 // Client returns the client with an identity that the caller has verified.
@@ -152,5 +159,7 @@ func (c *Client) WithKey(user, keyID string) *Client {
 func (c *Client) WithID(name string) *Client {
 	id := c.Identity
 	id.ID = name
-	return c.control.Client(id)
+	named := c.control.Client(id)
+	named.password = c.password
+	return named
 }

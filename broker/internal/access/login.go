@@ -63,6 +63,9 @@ func (l *Login) Step(sc *host.Scope, message []byte) ([]byte, *Session, error) {
 	client := l.client.As(verified.User)
 	// This overrides As. A password login always had a stored user, even if that user was deleted during the exchange.
 	client.stored = l.mechanism != sasl.OAuthBearer
+	if client.stored {
+		client.password = client.control.Users.passwordVersion(verified.User)
+	}
 	return response, &Session{client, min(verified.Lifetime, sessionLifetimeMax)}, nil
 }
 

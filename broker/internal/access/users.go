@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"strings"
 
@@ -55,6 +56,17 @@ func (u *Users) Settings(user string) (settings []metadata.Config) {
 
 func (u *Users) exists(user string) bool {
 	return user == u.cfg.SASL.BootstrapUser || len(u.Settings(user)) > 0
+}
+
+// passwordVersion changes whenever the user's password is set, because each credential has a new salt.
+func (u *Users) passwordVersion(user string) uint64 {
+	sum := fnv.New64a()
+	for _, setting := range u.Settings(user) {
+		if !strings.HasPrefix(setting.Key, keySetting) {
+			_, _ = sum.Write([]byte(setting.Value)) // a hash does not fail
+		}
+	}
+	return sum.Sum64()
 }
 
 // Credentials returns the credentials that a user can log in with. Before Start it returns none.

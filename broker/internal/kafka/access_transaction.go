@@ -18,8 +18,10 @@ var (
 func onProducer(g *gate) {
 	if g.req.(*kmsg.InitProducerIDRequest).TransactionalID != nil {
 		onTransactionalID(g)
-	} else if !g.MayOnAny(acl.Write, acl.Topic) {
-		g.require(acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
+	} else if !g.MayOnAny(acl.Write, acl.Topic) && !g.mayOnCluster(acl.IdempotentWrite) {
+		// The log names the right that the producer needs anyway, and the code is Kafka's.
+		g.LogDenial(kmsg.InitProducerID.Name(), acl.Write, acl.Topic, "(any)")
+		g.refusal = errorResponse(g.req, codeClusterAuthFailed)
 	}
 }
 

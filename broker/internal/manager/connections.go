@@ -61,6 +61,7 @@ func (m *Manager) describe(conn *frontend.Conn) manage.Connection {
 	}
 	if client := conn.Client(); client != nil {
 		row.User, row.Tenant = client.User(), client.Namespace.Name()
+		row.OldPassword = client.HasOldPassword()
 	}
 	return row
 }

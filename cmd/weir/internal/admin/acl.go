@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -73,6 +74,9 @@ func aclCommand() *cobra.Command {
 					if err != nil {
 						return fmt.Errorf("%s ACLs: %w", use, err)
 					}
+					if use == "create" {
+						noteLikelySlips(ctx, cmd, client, conn.User, affected)
+					}
 					return printACLs(cmd, affected)
 				})
 			},
@@ -80,7 +84,8 @@ func aclCommand() *cobra.Command {
 	}
 	add("create", "Create one ACL for each resource and operation", CreateACLs)
 	add("list", "List the ACLs that match the flags", ListACLs)
-	add("delete", "Delete exactly the ACLs that create makes with the same flags", DeleteACLs)
+	add("delete", "Delete the ACLs that create makes with the same flags, or with only --principal all of its ACLs",
+		DeleteACLs)
 	return cmd
 }
 
@@ -91,7 +96,7 @@ const aclOperations = "all, read, write, create, delete, alter, describe, descri
 func (f *aclFlags) bindings() ([]aclBinding, error) {
 	common := aclBinding{Principal: f.principal, Host: f.host}
 	if f.principal != "" && !strings.Contains(f.principal, ":") {
-		common.Principal = "User:" + f.principal
+		common.Principal = userPrefix + f.principal
 	}
 	if f.deny {
 		common.PermissionType = kmsg.ACLPermissionTypeDeny
@@ -167,8 +172,18 @@ func CreateACLs(ctx context.Context, client *kgo.Client, bindings []aclBinding) 
 	return bindings, err
 }
 
+func namesOnlyAPrincipal(filters []aclBinding) bool {
+	return len(filters) == 1 && filters[0].Principal != "" &&
+		reflect.DeepEqual(filters[0], aclBinding{Principal: filters[0].Principal})
+}
+
 func DeleteACLs(ctx context.Context, client *kgo.Client, bindings []aclBinding) (deleted []aclBinding, err error) {
-	if err := completeACLs(bindings); err != nil {
+	if namesOnlyAPrincipal(bindings) {
+		bindings, err = ListACLs(ctx, client, bindings)
+	} else {
+		err = completeACLs(bindings)
+	}
+	if err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrDeleteACLsRequest()

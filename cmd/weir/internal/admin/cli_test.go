@@ -106,8 +106,9 @@ func TestGroupResetAndJSONListings(t *testing.T) {
 		c.Run("group reset g --to start --dry-run --json"))
 	require.Empty(t, c.Run("consume t -e -g g"))
 	c.Run("group reset g --to -2")
-	require.JSONEq(t, `{"name":"g","state":"Empty","protocol":"","members":0,"offsets":
-		[{"topic":"t","partition":0,"committed":1,"highWatermark":3,"lag":2,"member":""}]}`, c.Run("group describe g --json"))
+	require.JSONEq(t, `{"name":"g","state":"Empty","protocol":"","members":0,"lag":2,"offsets":
+		[{"topic":"t","partition":0,"committed":1,"highWatermark":3,"lag":2,"member":"","oldestUnread":"TIME"}]}`,
+		withoutTimes(c.Run("group describe g --json")))
 	require.Equal(t, "2\n3\n", c.Run("consume t -e -g g"))
 
 	c.Write("", "group", "reset", "\x1b[2Jevil", "--topic", "t", "--to", "end", "--create")

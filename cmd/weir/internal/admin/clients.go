@@ -29,6 +29,13 @@ func connectionList(conn *cli.ClientOptions) *cobra.Command {
 	return cmd
 }
 
+func userCell(c manage.Connection) string {
+	if c.OldPassword {
+		return c.User + " (old password)"
+	}
+	return c.User
+}
+
 // zoneCell shows a client's zone, and any that it has named in vain.
 func zoneCell(c manage.Connection) string {
 	if c.UnmatchedZone == "" {
@@ -45,8 +52,8 @@ func connectionsText(rows []manage.Connection) func(io.Writer) error {
 			unread = fmt.Sprintf("%.1fs", *c.UnreadSeconds)
 		}
 		return cells{
-			c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), zoneCell(c),
-			c.HeldBack, unread, c.Client,
+			c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, userCell(c), c.Tenant, formatMillis(c.Since),
+			zoneCell(c), c.HeldBack, unread, c.Client,
 		}
 	})
 	return func(w io.Writer) error {

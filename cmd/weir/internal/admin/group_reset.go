@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -46,6 +47,7 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("reset group %s: %w", cli.Printable(r.Group), explainMissingTopic(ctx, adm, err, r.Topics...))
 				}
+				noteResetTime(cmd, &r.To)
 				rows := make([]resetRow, len(changes))
 				for i, change := range changes {
 					rows[i] = resetRow(change)
@@ -61,6 +63,21 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 	cmd.Flags().BoolVar(&create, "create", false, "create the group if it does not exist")
 	cobra.CheckErr(cmd.MarkFlagRequired("to"))
 	return cli.WithJSON(cmd)
+}
+
+// noteResetTime shows how a time was read, because a user may have meant the local zone.
+func noteResetTime(cmd *cobra.Command, to *kafkaops.Position) {
+	ms, isTime := to.Time()
+	if !isTime {
+		return
+	}
+	const layout = time.DateTime + " MST"
+	local := time.UnixMilli(ms)
+	text := local.UTC().Format(layout)
+	if local.Format(layout) != text {
+		text += ", which is " + local.Format(layout)
+	}
+	cmd.PrintErrln("note: the offsets are those of", text)
 }
 
 // requireGroup refuses the reset of a mistyped group, which would create it and leave the intended one as it is.

@@ -1,11 +1,15 @@
 package admin
 
 import (
+	"encoding/json"
+	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/broker/node"
@@ -28,8 +32,8 @@ func TestGroupDescribeShowsAConsumerProtocolGroup(t *testing.T) {
 
 	out, err := runWeir("group", "describe", "g", "--broker", n.Advertised())
 	require.NoError(t, err)
-	require.Contains(t, out, "group g  state Stable  protocol uniform  members 1")
-	require.Regexp(t, `\nt +0 +1 +3 +2 +\Q`+member+`\E\n`, out)
+	require.Contains(t, out, "group g  state Stable  protocol uniform  members 1  lag 2\n")
+	require.Regexp(t, `\nt +0 +1 +3 +2 +\Q`+member+`\E +127\.0\.0\.1 +\w+s\n`, out)
 }
 
 func TestGroupCommandsHandleAShareGroup(t *testing.T) {
@@ -40,7 +44,7 @@ func TestGroupCommandsHandleAShareGroup(t *testing.T) {
 	member, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ShareGroup("jobs"), kgo.ConsumeTopics("t"))
 	require.NoError(t, err)
 	defer member.Close()
-	assigned := regexp.MustCompile(`^share group jobs  state Stable  members 1\n.*\nt +0 +3 +3 +0 +[\w-]{8}`)
+	assigned := regexp.MustCompile(`^share group jobs  state Stable  members 1  lag 0\n.*\nt +0 +3 +3 +0 +[\w-]{8}`)
 	require.Eventually(t, func() bool {
 		out, _ := c.Try("", "group", "describe", "jobs")
 		return assigned.MatchString(out)
@@ -49,9 +53,67 @@ func TestGroupCommandsHandleAShareGroup(t *testing.T) {
 	member.Close()
 
 	require.JSONEq(t, `[{"topic":"t","partition":0,"previous":3,"offset":1}]`, c.Run("group reset jobs --to 1 --json"))
-	require.JSONEq(t, `{"name":"jobs","state":"Empty","protocol":"share","members":0,"offsets":
-		[{"topic":"t","partition":0,"committed":1,"highWatermark":3,"lag":2,"member":""}]}`,
-		c.Run("group describe jobs --json"))
+	require.JSONEq(t, `{"name":"jobs","state":"Empty","protocol":"share","members":0,"lag":2,"offsets":
+		[{"topic":"t","partition":0,"committed":1,"highWatermark":3,"lag":2,"member":"","oldestUnread":"TIME"}]}`,
+		withoutTimes(c.Run("group describe jobs --json")))
+	require.Regexp(t, `\njobs +Empty +share +2\n`, c.Run("group list"))
 	c.Run("group delete jobs")
 	c.Fails("group describe jobs", "describe group jobs")
+}
+
+func withoutTimes(text string) string {
+	return regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`).ReplaceAllString(text, "TIME")
+}
+
+func TestGroupDescribeShowsTheOldestUnreadRecord(t *testing.T) {
+	s := startTenantServer(t)
+	s.admin.Run("topic create t")
+	first := time.Date(2026, 1, 8, 21, 20, 0, 0, time.UTC)
+	var records []*kgo.Record
+	for minute := range 3 {
+		records = append(records, &kgo.Record{Topic: "t", Timestamp: first.Add(time.Duration(minute) * time.Minute)})
+	}
+	require.NoError(t, s.client("admin").ProduceSync(s.context(), records...).FirstErr())
+	_, notes := s.run("admin", "group", "reset", "g", "--topic", "t", "--create", "--to", "2026-01-08 21:21")
+	require.Contains(t, notes, "those of 2026-01-08 21:21:00 UTC")
+	require.Contains(t, s.admin.Run("group describe g --json"), `"oldestUnread": "2026-01-08T21:21:00Z"`)
+
+	s.admin.Write(tenantTestPassword, "user", "set", "viewer")
+	s.admin.Run("acl create --principal viewer --operation describe --topic t --group g")
+	require.Regexp(t, `\nt +0 +1 +3 +2 +- +- +-\n`, s.as("viewer").Run("group describe g"), "the time needs Read")
+}
+
+func TestGroupListShowsTheLagThatAUserMaySee(t *testing.T) {
+	s := startTenantServer(t)
+	const groups = 150 // several requests
+	s.admin.Write(strings.Repeat("x\n", groups), "produce", "t")
+	adm := kadm.NewClient(s.client("admin"))
+	for i := range groups {
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, int64(i), -1)
+		require.NoError(t, adm.CommitAllOffsets(s.context(), fmt.Sprintf("g%03d", i), offsets))
+	}
+	s.admin.Write(tenantTestPassword, "user", "set", "viewer")
+	s.admin.Run("acl create --principal viewer --operation describe --cluster --topic t")
+	s.admin.Run("acl create --principal viewer --operation describe --group g0 --prefixed")
+	for _, c := range []struct {
+		user, note string
+		known      int
+	}{
+		{"admin", "^$", groups},
+		{"viewer", "the lag of 50 groups is unknown: GROUP_AUTHORIZATION_FAILED", 100},
+	} {
+		out, notes := s.run(c.user, "group", "list", "--json")
+		require.Regexp(t, c.note, notes)
+		var rows []groupRow
+		require.NoError(t, json.Unmarshal([]byte(out), &rows))
+		require.Len(t, rows, groups)
+		for i, row := range rows {
+			want := int64(groups - i)
+			if i >= c.known {
+				want = -1
+			}
+			require.Equal(t, want, row.Lag, "%s sees %s", c.user, row.Name)
+		}
+	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 func topicCommand() *cobra.Command {
@@ -69,7 +70,7 @@ func topicList(conn *cli.ClientOptions) *cobra.Command {
 	var internal bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List topics",
+		Short: "List topics, with their sizes",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
@@ -77,13 +78,10 @@ func topicList(conn *cli.ClientOptions) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				var rows []topicRow
-				for _, t := range topics.Sorted() {
-					if !t.IsInternal || internal {
-						rows = append(rows, topicRow{t.Topic, len(t.Partitions), t.ID.String()})
-					}
+				if !internal {
+					topics.FilterInternal()
 				}
-				return cli.PrintListing(cmd, "TOPIC\tPARTITIONS\tID", rows)
+				return printTopics(ctx, cmd, adm, topics)
 			})
 		},
 	}
@@ -91,17 +89,38 @@ func topicList(conn *cli.ClientOptions) *cobra.Command {
 	return cli.WithJSON(cmd)
 }
 
+func printTopics(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, topics kadm.TopicDetails) error {
+	sizes, reason := describeSizes(ctx, adm, nil)
+	var rows []topicRow
+	var totals []int64
+	for _, t := range topics.Sorted() {
+		size := sizes.ofTopic(t)
+		totals = append(totals, size)
+		rows = append(rows, topicRow{t.Topic, len(t.Partitions), topicID(t), size})
+	}
+	err := cli.PrintListing(cmd, "TOPIC\tPARTITIONS\tID\tSIZE", rows)
+	noteUnknown(cmd, "size", "topic", totals, reason)
+	return err
+}
+
+// topicID spells the ID as Kafka's tools do.
+func topicID(t kadm.TopicDetail) string { return metadata.KafkaID([16]byte(t.ID)) }
+
 type topicRow struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
 	ID         string `json:"id"`
+	Bytes      int64  `json:"bytes"` // -1 if unknown
 }
 
-func (r topicRow) Cells() []string { return []string{r.Name, cli.Decimal(r.Partitions), r.ID} }
+func (r topicRow) Cells() []string {
+	return []string{r.Name, cli.Decimal(r.Partitions), r.ID, formatSize(r.Bytes)}
+}
 
 type topicDescription struct {
 	Name       string           `json:"name"`
 	ID         string           `json:"id"`
+	Bytes      int64            `json:"bytes"` // -1 if unknown
 	Partitions []partitionRow   `json:"partitions"`
 	Configs    []topicConfigRow `json:"configs"`
 
@@ -115,6 +134,7 @@ type partitionRow struct {
 	LeaderEpoch    int32  `json:"leaderEpoch"`
 	LogStartOffset int64  `json:"logStartOffset"`
 	HighWatermark  int64  `json:"highWatermark"`
+	Bytes          int64  `json:"bytes"` // -1 if unknown
 	State          string `json:"state"`
 	Lost           string `json:"lost,omitempty"` // what cannot be read until it is repaired or accepted
 }
@@ -138,7 +158,7 @@ type topicConfigRow struct {
 }
 
 func (d *topicDescription) print(w io.Writer) error {
-	fmt.Fprintf(w, "topic %s  id %s  partitions %d\n", d.Name, d.ID, len(d.Partitions))
+	fmt.Fprintf(w, "topic %s  id %s  partitions %d  size %s\n", d.Name, d.ID, len(d.Partitions), formatSize(d.Bytes))
 	err := cli.PrintTable(w, "PARTITION\tLEADER\tLEADER EPOCH\tLOG START OFFSET\tHIGH WATERMARK\tSTATE", d.Partitions)
 	hidden := 0
 	for i, c := range d.Configs {
@@ -197,11 +217,17 @@ func describeTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, to
 	if err != nil {
 		return err
 	}
-	d := topicDescription{Name: t.Topic, ID: t.ID.String(), Configs: []topicConfigRow{}, showsDefaults: all}
+	sizes, reason := describeSizes(ctx, adm, topics.TopicsSet())
+	d := topicDescription{
+		Name: t.Topic, ID: topicID(t), Bytes: sizes.ofTopic(t), Configs: []topicConfigRow{}, showsDefaults: all,
+	}
+	if reason != nil {
+		noteUnknown(cmd, "size", "topic", []int64{d.Bytes}, reason)
+	}
 	for _, p := range t.Partitions.Sorted() {
 		start, known := starts.Lookup(topic, p.Partition)
 		end, knownEnd := ends.Lookup(topic, p.Partition)
-		row := partitionRow{p.Partition, p.Leader, p.LeaderEpoch, -1, -1, "online", ""}
+		row := partitionRow{p.Partition, p.Leader, p.LeaderEpoch, -1, -1, sizes.ofPartition(p), "online", ""}
 		switch {
 		case p.Err != nil:
 			row.State = "offline: " + explainOffline(p.Err).Error()

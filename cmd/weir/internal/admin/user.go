@@ -11,7 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 )
 
@@ -20,13 +23,13 @@ const SCRAMIterations = 4096
 
 func userCommand() *cobra.Command {
 	var conn cli.ClientOptions
-	cmd := &cobra.Command{Use: "user", Short: "Set, list and delete SASL users and their access keys"}
+	cmd := &cobra.Command{Use: "user", Short: "Add, list and delete SASL users, and set their passwords and keys"}
 	conn.Flags(cmd)
-	cmd.AddCommand(userKeyCommand(&conn))
-	add := func(sub *cobra.Command, run func(context.Context, *kadm.Client, *cobra.Command, []string) error) {
+	cmd.AddCommand(userAddCommand(&conn), userKeyCommand(&conn))
+	add := func(sub *cobra.Command, run func(context.Context, *kgo.Client, *cobra.Command, []string) error) {
 		sub.RunE = func(sub *cobra.Command, args []string) error {
-			return cli.WithAdmin(sub, &conn, func(ctx context.Context, adm *kadm.Client) error {
-				return run(ctx, adm, sub, args)
+			return cli.WithClient(sub, &conn, func(ctx context.Context, client *kgo.Client) error {
+				return run(ctx, client, sub, args)
 			})
 		}
 		cmd.AddCommand(sub)
@@ -45,8 +48,8 @@ func userCommand() *cobra.Command {
 			if password == "" || err != nil && !errors.Is(err, io.EOF) {
 				return errors.Join(errors.New("expected the password on standard input"), err)
 			}
-			return cli.WithAdmin(cmd, &conn, func(ctx context.Context, adm *kadm.Client) error {
-				return setUser(ctx, adm, cmd.OutOrStdout(), args[0], password)
+			return cli.WithClient(cmd, &conn, func(ctx context.Context, client *kgo.Client) error {
+				return setUser(ctx, client, cmd, args[0], password)
 			})
 		},
 	})
@@ -61,7 +64,7 @@ func AlterUser(
 	return cmp.Or(err, cli.KafkaError(results[user].Err, results[user].ErrMessage))
 }
 
-func setUser(ctx context.Context, adm *kadm.Client, out io.Writer, user, password string) error {
+func storePassword(ctx context.Context, adm *kadm.Client, user, password string) error {
 	// The default mechanism is last, so that users can change their own password.
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256} {
 		set := []kadm.UpsertSCRAM{{User: user, Mechanism: mechanism, Iterations: SCRAMIterations, Password: password}}
@@ -69,11 +72,28 @@ func setUser(ctx context.Context, adm *kadm.Client, out io.Writer, user, passwor
 			return fmt.Errorf("set the %s password of user %s: %w", mechanism, user, err)
 		}
 	}
-	_, err := fmt.Fprintf(out, "set the password of user %s\n", cli.Printable(user))
+	return nil
+}
+
+func setUser(ctx context.Context, client *kgo.Client, cmd *cobra.Command, user, password string) error {
+	// Apache Kafka does not list connections, and they serve only a note.
+	request := manage.Request{Op: manage.ListConnections, User: user, Limit: 1}
+	open, _ := kafkaops.Manage[manage.Page[manage.Connection]](ctx, client, request)
+	err := storePassword(ctx, kadm.NewClient(client), user, password)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "set the password of user %s\n", cli.Printable(user))
+	if open.Total > 0 {
+		cmd.PrintErrf("note: the user has %s, and a client with the old password fails only when it connects again; "+
+			"see weir connection list --of-user %s\n",
+			cli.Count(open.Total, "open connection", "open connections"), cli.Printable(cli.ShellQuote(user)))
+	}
 	return err
 }
 
-func deleteUser(ctx context.Context, adm *kadm.Client, cmd *cobra.Command, args []string) error {
+func deleteUser(ctx context.Context, client *kgo.Client, cmd *cobra.Command, args []string) error {
+	adm := kadm.NewClient(client)
 	user := args[0]
 	described, err := adm.DescribeUserSCRAMs(ctx, user)
 	err = cmp.Or(err, cli.KafkaError(described[user].Err, described[user].ErrMessage))
@@ -84,6 +104,7 @@ func deleteUser(ctx context.Context, adm *kadm.Client, cmd *cobra.Command, args 
 		return fmt.Errorf("delete user %s: %w", user, err)
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "deleted user %s\n", cli.Printable(user))
+	noteRemainingACLs(ctx, cmd, client, user)
 	return err
 }
 
@@ -94,8 +115,8 @@ type userRow struct {
 
 func (r userRow) Cells() []string { return []string{r.Name, strings.Join(r.Mechanisms, ",")} }
 
-func listUsers(ctx context.Context, adm *kadm.Client, cmd *cobra.Command, _ []string) error {
-	users, err := adm.DescribeUserSCRAMs(ctx)
+func listUsers(ctx context.Context, client *kgo.Client, cmd *cobra.Command, _ []string) error {
+	users, err := kadm.NewClient(client).DescribeUserSCRAMs(ctx)
 	if err = cmp.Or(err, users.Error()); err != nil {
 		return fmt.Errorf("list users: %w", err)
 	}

@@ -35,7 +35,7 @@ func Dial(ctx context.Context, conn *ClientOptions, opts ...kgo.Opt) (*kgo.Clien
 		return dialOnce(ctx, conn, opts)
 	}
 	mechanisms := []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}
-	if conn.usesTLS() { // PLAIN sends the password itself
+	if conn.UsesTLS() { // PLAIN sends the password itself
 		mechanisms = append(mechanisms, "PLAIN")
 	}
 	var rejected error

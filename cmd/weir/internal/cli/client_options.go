@@ -81,7 +81,7 @@ func (o *ClientOptions) KafkaOptions() ([]kgo.Opt, error) {
 		}
 		opts = append(opts, kgo.ClientID("weir-cli,zone="+o.zone), kgo.Rack(o.zone))
 	}
-	if o.usesTLS() {
+	if o.UsesTLS() {
 		credentials, err := tlsnet.Load(o.Files, slog.New(slog.DiscardHandler))
 		if err != nil {
 			return nil, err
@@ -101,7 +101,8 @@ func (o *ClientOptions) seeds() []string {
 	return strings.FieldsFunc(o.Brokers, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-func (o *ClientOptions) usesTLS() bool {
+// UsesTLS reports whether the options turn TLS on.
+func (o *ClientOptions) UsesTLS() bool {
 	return o.TLS || o.Files != tlsnet.Files{} || o.serverName != ""
 }
 

@@ -183,34 +183,6 @@ http-tls-ca: ca.crt
 http-token-file: http.token
 `
 
-const javaText = `# For Java clients, and Kafka's tools: --command-config java.properties
-# Give an application its own user instead of admin: see weir user and weir acl.
-bootstrap.servers=%s
-security.protocol=SASL_SSL
-sasl.mechanism=SCRAM-SHA-512
-sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="%s";
-ssl.truststore.type=PEM
-ssl.truststore.certificates=%s
-%s`
-
-const (
-	librdkafkaHeader = "# For consumers and tools built on librdkafka: kcat -F " + librdkafkaFile + "\n" +
-		"# Give producers " + producerFile + " instead.\n"
-	producerHeader = "# For producers built on librdkafka: kcat -P -F " + producerFile + "\n" +
-		"# Give consumers and tools " + librdkafkaFile + " instead.\n"
-)
-
-const librdkafkaText = `# Give an application its own user instead of admin: see weir user and weir acl.
-bootstrap.servers=%s
-security.protocol=SASL_SSL
-# From librdkafka 2.6.1, SCRAM-SHA-512 works too.
-sasl.mechanism=PLAIN
-sasl.username=admin
-sasl.password=%s
-# Change this path if you move the directory.
-ssl.ca.location=%s
-%s`
-
 func (c *cluster) addClient(t *tree) error {
 	dir := filepath.Join(c.dir, profile.ClientDir)
 	if err := c.addAdminKey(t, dir); err != nil {
@@ -222,14 +194,16 @@ func (c *cluster) addClient(t *tree) error {
 	// The profile holds no secret, but the CLI finds it by itself only if it is private.
 	t.secret(dir, profile.FileName, fmt.Appendf(nil, profileText, addressList(c.nodes, Node.Kafka),
 		addressList(controllers(c.nodes), Node.Cluster), addressList(c.nodes, Node.Console)))
-	brokers := strings.Join(addresses(controllers(c.nodes), Node.Kafka), ",")
-	password := strings.TrimSpace(string(c.files[passwordFile]))
-	ca := strings.ReplaceAll(strings.TrimSpace(string(c.ca.cert)), "\n", " \\\n  ")
-	t.secret(dir, javaFile, fmt.Appendf(nil, javaText, brokers, password, ca,
-		c.javaRetrySettings()+c.javaProducerSettings()+c.clientZone()))
-	t.secret(dir, librdkafkaFile, fmt.Appendf([]byte(librdkafkaHeader), librdkafkaText, brokers, password,
-		filepath.Join(dir, "ca.crt"), c.librdkafkaSettings()+c.clientZone()))
-	t.secret(dir, producerFile, fmt.Appendf([]byte(producerHeader), librdkafkaText, brokers, password,
-		filepath.Join(dir, "ca.crt"), c.librdkafkaProducerSettings()+c.clientZone()))
+	client := kafkaClient{
+		user: adminUser, password: strings.TrimSpace(string(c.files[passwordFile])), tls: true, ca: c.ca.cert,
+		brokers:       strings.Join(addresses(controllers(c.nodes), Node.Kafka), ","),
+		javaMechanism: "SCRAM-SHA-512", librdkafkaMechanism: "PLAIN", advice: adminAdvice,
+		settings: map[string]string{
+			javaFile:       c.javaRetrySettings() + c.javaProducerSettings() + c.clientZone(),
+			librdkafkaFile: c.librdkafkaSettings() + c.clientZone(),
+			producerFile:   c.librdkafkaProducerSettings() + c.clientZone(),
+		},
+	}
+	client.addFiles(t, dir)
 	return nil
 }

@@ -146,6 +146,7 @@ func (c *cluster) clientZone() string {
 	if !c.nodes[0].hasZone() {
 		return ""
 	}
-	return fmt.Sprintf("# To keep its traffic in its zone, give each application its own:\n"+
-		"#client.id=my-app,zone=%[1]s\n#client.rack=%[1]s\n", c.nodes[0].Zone)
+	return zoneHelp + fmt.Sprintf("#client.id=my-app,zone=%[1]s\n#client.rack=%[1]s\n", c.nodes[0].Zone)
 }
+
+const zoneHelp = "# To keep its traffic in its zone, give each application its own:\n"
