@@ -33,7 +33,7 @@ func (n *narrator) loseBroker(ctx context.Context, withNotice bool) (lost bool, 
 	if err := n.cluster.Gone(ctx, id); err != nil {
 		return true, fmt.Errorf("broker %d has not exited: %w", id, err)
 	}
-	delete(n.spot, id)
+	n.leave(id)
 	n.lost = id
 	for goneAt := time.Now(); !n.traffic.flowsSince(goneAt); {
 		select {

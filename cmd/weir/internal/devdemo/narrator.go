@@ -23,12 +23,15 @@ type narrator struct {
 	cluster *localcluster.Cluster
 	traffic *traffic
 	spot    map[int]bool // the spot brokers that it has announced, and that have not left
+	former  map[int]bool // the ids of spot brokers that have left, which the cluster gives out again
 	lost    int          // the broker whose replacement is next to join, or 0
 	saidAt  time.Time
 }
 
 func newNarrator(out io.Writer, cluster *localcluster.Cluster, t *traffic) *narrator {
-	n := &narrator{out: out, cluster: cluster, traffic: t, spot: spotBrokers(cluster), saidAt: t.began}
+	n := &narrator{
+		out: out, cluster: cluster, traffic: t, spot: spotBrokers(cluster), former: map[int]bool{}, saidAt: t.began,
+	}
 	printf(out, rowFormat, "TIME", "TRAFFIC", "BROKERS", "PAUSE", "VERIFIED", "EVENT")
 	return n
 }
@@ -61,12 +64,26 @@ func (n *narrator) say(event string) {
 
 func (n *narrator) join(id int) {
 	n.spot[id] = true
-	if n.lost == 0 {
-		n.say(fmt.Sprintf("the autoscaler has added spot broker %d", id))
-		return
-	}
-	n.say(fmt.Sprintf("spot broker %d has replaced %d", id, n.lost))
+	n.say(describeJoin(id, n.lost, n.former[id]))
 	n.lost = 0
+}
+
+func (n *narrator) leave(id int) {
+	delete(n.spot, id)
+	n.former[id] = true
+}
+
+// describeJoin announces a broker, which replaces lost unless that is 0.
+func describeJoin(id, lost int, reusesID bool) string {
+	switch {
+	case reusesID && lost == 0:
+		return fmt.Sprintf("the autoscaler has added a new spot broker, which takes the free id %d", id)
+	case reusesID:
+		return fmt.Sprintf("a new spot broker has replaced %d, and takes the free id %d", lost, id)
+	case lost == 0:
+		return fmt.Sprintf("the autoscaler has added spot broker %d", id)
+	}
+	return fmt.Sprintf("spot broker %d has replaced %d", id, lost)
 }
 
 // followFleet reports the brokers that have come and gone since its last call, or else the traffic now and then.
@@ -74,7 +91,7 @@ func (n *narrator) followFleet() {
 	current := spotBrokers(n.cluster)
 	for _, id := range slices.Sorted(maps.Keys(n.spot)) {
 		if !current[id] {
-			delete(n.spot, id)
+			n.leave(id)
 			n.say(fmt.Sprintf("the autoscaler has drained and removed spot broker %d", id))
 		}
 	}
