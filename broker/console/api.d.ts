@@ -25,16 +25,17 @@ interface Point extends Record<Series, Measured> { time: number; partial: boolea
 interface Bill {
   currency: string;
   seconds: number;
-  weir: number;
-  kafka: number;
-  lines: {name: string; weir: number; kafka: number}[];
-  zones: number;
-  baselines: {name: string; oneZone: number; acrossZones: number; followerFetching: number}[];
+  machine: string;
+  total: BillLine;
+  lines: BillLine[];
+  verdict: string;
+  conditions: string[];
   assumptions: string[];
   missing: string[];
   zoneWarnings: string[];
-  equalDurability: {kafka: number; msk?: number; verdict: string; conditions: string[]};
 }
+
+interface BillLine { name: string; weir: number; kafka: number; msk?: number }
 
 /** The row of each route that returns a table. */
 interface Rows {
@@ -62,7 +63,7 @@ interface Rows {
   };
   moves: {time: number; topic: string; partition: number; from: number; to: number; reason: string};
   scaling: {time: number; action: string; reason: string};
-  costs: {topic: string; partitions: number; stored: number; weir: number; kafka: number};
+  costs: {topic: string; partitions: number; stored: number; weir: number; currency: string};
 
   'user/topics': {topic: string; state: string; partitions: number; rights: string};
   'user/partitions': {

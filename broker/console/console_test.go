@@ -57,7 +57,7 @@ func TestSnapshotCombinesTheReports(t *testing.T) {
 	require.Empty(t, s.Summary.Problems)
 	require.InDeltaSlice(t, []float64{2000, 2000, 1000, 0.25, 1, 1.98, 2 * 720}, []float64{
 		*point.In, *s.Topics[0].In, *s.Partitions[1].In, *s.Nodes[0].Utilization, *point.ProduceP50, *point.ProduceP99,
-		s.Summary.Cost.Weir,
+		s.Summary.Cost.Total.Weir,
 	}, 1e-6)
 	require.Equal(t, []GroupRow{{"g", "share", "Stable", new(int32(2)), new(int64(3)), 2, new(int64(36))}}, s.Groups)
 	require.EqualValues(t, 36, *point.Lag)

@@ -60,7 +60,7 @@ func TestFollowerFetchingNeedsAReplicaInTheConsumersZone(t *testing.T) {
 }
 
 func TestSmallControllersOnTheReferenceDay(t *testing.T) {
-	prices, d := costfile.DefaultPrices(), cost.DefaultDeployment()
+	prices, d := costfile.CNYPrices(), cost.DefaultDeployment()
 	d.ControllerCapacity = 0
 	usage := cost.Estimate(costfile.ReferenceWorkload(), d, prices.Network).Usage
 	require.InDelta(t, 920.0*3600/1024, usage.Traffic.PeakHourGiB, 1e-6)

@@ -15,7 +15,7 @@ import (
 const mib = 1 << 20
 
 func TestPublishedFiguresFollowFromTheInputs(t *testing.T) {
-	prices, traffic := costfile.DefaultPrices(), costfile.ReferenceWorkload().Traffic()
+	prices, traffic := costfile.CNYPrices(), costfile.ReferenceWorkload().Traffic()
 	require.InDelta(t, 16242.1875, traffic.InGiB, 1e-6)
 	require.InDelta(t, 1200*mib, traffic.PeakIn, 1e-6)
 

@@ -20,7 +20,7 @@ func steady(mibPerSecond float64, partitions, subscriptions int) cost.Workload {
 }
 
 func TestEstimateOfTheReferenceDay(t *testing.T) {
-	prices, d := costfile.DefaultPrices(), cost.DefaultDeployment()
+	prices, d := costfile.CNYPrices(), cost.DefaultDeployment()
 	d.ControllerCapacity = 1
 	e := cost.Estimate(costfile.ReferenceWorkload(), d, prices.Network)
 	require.Empty(t, e.Warnings)
@@ -118,7 +118,7 @@ func TestEstimatedFleetCarriesThePeak(t *testing.T) {
 }
 
 func TestEstimateInThreeZones(t *testing.T) {
-	prices := costfile.DefaultPrices()
+	prices := costfile.CNYPrices()
 	const overhead, unrouted = 0.002 * 4 / 3, 0.005 * 4 / 3
 	for name, c := range map[string]struct {
 		rate                     float64

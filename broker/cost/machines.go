@@ -62,3 +62,11 @@ func (p Prices) Capacity() float64 {
 	}
 	return float64(machine.Type{Cores: p.Cores, Bandwidth: int64(p.Network)}.Capacity())
 }
+
+// DescribeMachine says in whole sentences on what a running cluster is priced.
+func (p Prices) DescribeMachine() string {
+	if p.Machine == "" {
+		return "Each node is priced as one instance of the price table."
+	}
+	return fmt.Sprintf("Each broker is priced as one %s. If yours differ, start the servers with --machine.", p.Machine)
+}

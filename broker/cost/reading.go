@@ -1,6 +1,9 @@
 package cost
 
 import (
+	"cmp"
+	"reflect"
+
 	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -27,6 +30,8 @@ type Reading struct {
 
 	Listeners ListenerReading `json:"listeners,omitzero"`
 	Zones     *ZoneReading    `json:"zones,omitempty"`
+
+	Prices *Prices `json:"prices,omitempty"` // the node's own table, on its machine
 }
 
 // ListenerReading is what a broker's listeners carry. Bytes count from the start of its epoch.
@@ -74,6 +79,24 @@ func CountRequests(totals []objectstore.Total) Requests {
 type Sample struct {
 	Inventory Inventory
 	Nodes     []NodeSample // every controller and live broker, once
+}
+
+// Prices returns the table of the first broker that has reported one, or else that of a controller, or nil. others
+// are the brokers that have another table or machine.
+func (s Sample) Prices() (first *Prices, others []int32) {
+	var ofController *Prices
+	for _, n := range s.Nodes {
+		switch r := n.Reading; {
+		case r == nil || r.Prices == nil:
+		case r.ControllerOnly:
+			ofController = r.Prices
+		case first == nil:
+			first = r.Prices
+		case !reflect.DeepEqual(first, r.Prices):
+			others = append(others, n.Node)
+		}
+	}
+	return cmp.Or(first, ofController), others
 }
 
 // NodeSample is a node with its reading, or the reason why there is none.

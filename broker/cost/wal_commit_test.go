@@ -36,7 +36,7 @@ func TestEachCommitPolicyHasItsPUTRate(t *testing.T) {
 		{80, wal.CommitPolicy{Delay: 100 * ms, Bytes: 16 << 20}, 10},
 		{1.0 / 1024, wal.CommitPolicy{}, 1}, // no more PUTs than messages
 	} {
-		d, prices := cost.DefaultDeployment(), costfile.DefaultPrices()
+		d, prices := cost.DefaultDeployment(), costfile.CNYPrices()
 		d.ObjectWAL, d.WALCommit = true, c.policy
 		costs := cost.EstimateWALPolicies(steady(c.mibPerSecond, 1, 0), d, prices)
 		require.InEpsilon(t, c.want, putsByPolicy(costs)[c.policy.String()], 0.01, c.policy)
@@ -45,7 +45,7 @@ func TestEachCommitPolicyHasItsPUTRate(t *testing.T) {
 			require.InEpsilon(t, row.PutsPerSecond*86.4*(prices.Put+prices.Delete), row.Amount, 1e-9)
 		}
 	}
-	require.Empty(t, cost.EstimateWALPolicies(steady(1, 1, 0), cost.DefaultDeployment(), costfile.DefaultPrices()))
+	require.Empty(t, cost.EstimateWALPolicies(steady(1, 1, 0), cost.DefaultDeployment(), costfile.CNYPrices()))
 }
 
 func TestAWALMeterCountsOnePolicyAndEstimatesTheOthers(t *testing.T) {

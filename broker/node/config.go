@@ -7,6 +7,7 @@ import (
 	"uuid"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/controller/drive"
@@ -177,6 +178,8 @@ type Config struct {
 	WALLingerIsBudget bool
 	// WALPutPrice is quoted in the advice for clients that wait for the request budget.
 	WALPutPrice broker.PutPrice
+	// Prices is reported with the node's usage, so that weir cost bills the cluster as its console does. It may be nil.
+	Prices *cost.Prices
 	// WALFullSize is nil except in a simulation with scaled records; see objectwal.Config.FullSize.
 	WALFullSize func(entry []byte) int64
 	// IndexMemory, unless 0, replaces the index cache's share of Memory, and manifests get half as much again. A

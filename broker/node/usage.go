@@ -41,6 +41,7 @@ func BaseUsage(n *Node) cost.Reading {
 // Usage returns the node's billable counters, for a cost.Meter.
 func (n *Node) Usage() cost.Reading {
 	r := BaseUsage(n)
+	r.Prices = n.cfg.Prices
 	if n.Broker() == nil || !n.serves.Load() {
 		return r
 	}

@@ -127,7 +127,7 @@ func TestConsoleInChromium(t *testing.T) {
 		{"records", "records?name=orders&from=48", []string{"oldest first <small>2<", ">null<"}},
 		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
 		{"cost", "cost", []string{
-			"on-demand instances", "Kafka, tiered storage", "<bdi>orders<", "not a bill", "MSK, estimated",
+			"on-demand instances", "USD per month", "<bdi>orders<", "not a bill", "MSK, estimated",
 			"At equal durability, Kafka costs",
 		}},
 	} {

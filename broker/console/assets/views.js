@@ -1,10 +1,12 @@
 // The operator's views.
 import {chart} from './chart.js';
+import {costNotes, costTile, costView} from './cost_view.js';
 import {
-  badge, byteHours, bytes, compact, count, dateTime, el, hours, link, meter, money, number, patch, plural, rate, seconds,
+  badge, byteHours, bytes, compact, count, dateTime, el, hours, link, meter, number, patch, plural, rate, seconds,
   text, tile,
 } from './format.js';
 import {canAct} from './session.js';
+import {notes, tiles} from './summary.js';
 import {get, table} from './table.js';
 import {createTopicButton, members, resetButton} from './user_views.js';
 
@@ -19,15 +21,6 @@ const partition = ['partition', 'Partition', text];
 /** @type {Column<Traffic>[]} */
 const traffic = [number('in', 'In', rate), number('out', 'Out', rate)];
 const nodeLink = link('node');
-
-/**
- * @param {(summary: Summary) => Tile[]} describe
- * @returns {Part}
- */
-function tiles(describe) {
-  const node = el('div', {class: 'tiles'});
-  return {node, show: summary => patch(node, describe(summary).map(tile))};
-}
 
 // rowTiles describes the one row of a table that matches filter.
 /**
@@ -44,19 +37,6 @@ function rowTiles(route, filter, missing, describe) {
     const [row] = /** @type {TablePage<Rows[Route]>} */ (await get(route, filter)).rows;
     patch(node, row ? describe(row).map(tile) : [el('p', {class: 'card empty'}, missing)]);
   }};
-}
-
-/**
- * @param {string} title
- * @param {(summary: Summary) => string[]} list
- * @returns {Part}
- */
-function notes(title, list) {
-  const items = el('ul');
-  return {
-    node: el('section', {class: 'card notes'}, el('h2', {}, title), items),
-    show: summary => patch(items, list(summary).map(line => el('li', {}, line))),
-  };
 }
 
 /** @returns {Part} */
@@ -76,11 +56,6 @@ const nodes = size => table('nodes', 'Nodes', [
   ...traffic, number('utilization', 'Network', meter), number('wal', 'WAL', meter),
   number('pending', 'Backlog', bytes), number('produceP99', 'Produce p99', seconds),
 ], {sort: 'node', size, empty: 'No node has registered yet.'});
-
-const zoneTraffic = () => table('nodes', 'Traffic between zones', [
-  ['node', 'Node', nodeLink], ['rack', 'Zone', text], number('crossZone', 'With other zones', rate),
-  number('unknownZone', 'With unknown zones', rate), number('unknownZoneClients', 'Connections of unknown zones'),
-], {sort: '-crossZone', size: 10, empty: 'No node has registered yet.'});
 
 /** @param {Query} filter */
 const listeners = filter => table('listeners', 'Client listeners', [
@@ -125,50 +100,6 @@ const moves = (filter, size) => table('moves', 'Partition moves', [
   ['reason', 'Reason', text, 'wrap'],
 ], {sort: '-time', filter, size, empty: 'No moves to show. Manual moves are not listed.'});
 
-// amounts is a table of sums of money.
-/**
- * @param {string} title
- * @param {(cost: Bill | null) => [string, ...string[]]} headings
- * @param {(cost: Bill) => [name: string, ...sums: number[]][]} rows
- * @returns {Part}
- */
-function amounts(title, headings, rows) {
-  const head = el('thead'), body = el('tbody');
-  /** @type {(tag: 'th' | 'td', name: string, ...cells: string[]) => Element} */
-  const row = (tag, name, ...cells) =>
-    el('tr', {}, el(tag, {}, name), ...cells.map(cell => el(tag, {class: 'number'}, cell)));
-  return {
-    node: el('section', {class: 'card'}, el('div', {class: 'bar'}, el('h2', {}, title)),
-      el('div', {class: 'scroll'}, el('table', {}, head, body))),
-    show({cost}) {
-      patch(head, [row('th', ...headings(cost))]);
-      patch(body, (cost ? rows(cost) : []).map(([name, ...sums]) => row('td', name, ...sums.map(sum => money(sum)))));
-    },
-  };
-}
-
-/** @param {Bill | null} cost */
-const perMonth = cost => cost ? `${cost.currency} per month in a cloud` : 'measuring…';
-
-/** @type {(cost: Bill | null, amount: number | undefined) => string} */
-const rivalNote = (cost, amount) => {
-  if (!cost) return 'measuring…';
-  return amount === undefined ? 'not in the price table' : `${cost.currency} per month, equal durability`;
-};
-
-const notABill = 'The cost is an estimate, not a bill. It is what these nodes would cost on cloud instances, ' +
-  'even if they are idle or run on your own machine.';
-
-// The first two assumptions are the price table and the month. The others are about Kafka.
-/** @param {Summary} summary */
-const estimateNotes = ({cost}) => [
-  notABill, ...cost?.assumptions.slice(0, 2) ?? [],
-  'To use other prices, start the server with “--prices usd” or “--prices FILE”.',
-];
-
-/** @type {Cell<Rows['costs'], 'topic'>} */
-const costedTopic = (name, row) => row.partitions ? link('topic')(name) : text(name);
-
 /** @type {Record<string, View>} */
 export const views = {
   '': {title: 'Overview', parts: () => [
@@ -178,9 +109,9 @@ export const views = {
       ['Produced', rate(history.at(-1)?.in), `${rate(history.at(-1)?.out)} fetched`],
       ['Consumer lag', compact(history.at(-1)?.lag), `records, in ${plural(totals.groups, 'group')}`],
       ['Stored', bytes(totals.stored), 'updated each minute'],
-      ['Estimated cost', money(cost?.weir), perMonth(cost)],
+      costTile(cost),
     ]),
-    charts(), nodes(10), notes('About the estimated cost', estimateNotes),
+    charts(), nodes(10), costNotes(),
   ]},
   nodes: {title: 'Nodes', parts: () => [nodes(50), listeners({})]},
   node: {parent: 'nodes', parts: name => [
@@ -237,32 +168,5 @@ export const views = {
       'For prices or another period, run “weir bill”.',
     ]),
   ]},
-  cost: {title: 'Cost', parts: () => [
-    tiles(({cost}) => [
-      ['weir, estimated', money(cost?.weir), perMonth(cost)],
-      ['Kafka, estimated', money(cost?.equalDurability.kafka), rivalNote(cost, cost?.equalDurability.kafka)],
-      ['MSK, estimated', money(cost?.equalDurability.msk), rivalNote(cost, cost?.equalDurability.msk)],
-      ['Measured for', seconds(cost && Math.round(cost.seconds)),
-        cost?.missing.length || cost?.zoneWarnings.length ? 'incomplete; see below' : ''],
-    ]),
-    notes('At equal durability', ({cost}) =>
-      cost ? [cost.equalDurability.verdict, ...cost.equalDurability.conditions] : []),
-    amounts('Estimated monthly bill', () => ['Item', 'weir', 'Kafka, three replicas, published method'],
-      cost => cost.lines.map(l => [l.name, l.weir, l.kafka])),
-    amounts('Estimated monthly totals, for Kafka with three replicas and dedicated controllers',
-      cost => ['System', '1 zone', `${cost?.zones ?? 3} zones`, 'With follower fetching'],
-      cost => cost.baselines.map(b => [b.name, b.oneZone, b.acrossZones, b.followerFetching])),
-    table('costs', 'Estimated monthly cost by topic', [
-      ['topic', 'Topic', costedTopic, 'wrap'],
-      number('stored', 'Stored', bytes), number('weir', 'weir', money),
-      number('kafka', 'Kafka, published method', money),
-    ], {sort: '-weir', size: 25, empty: 'Measuring…'}),
-    zoneTraffic(),
-    notes('Assumptions', ({cost}) => [
-      notABill,
-      ...cost?.zoneWarnings.map(line => `Unknown zones: ${line}`) ?? [],
-      ...cost?.missing.map(line => `Incomplete: ${line}`) ?? [], ...cost?.assumptions ?? [],
-      'For your own prices or a longer period, run “weir cost”.',
-    ]),
-  ]},
+  cost: costView,
 };

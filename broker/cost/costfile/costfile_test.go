@@ -39,7 +39,7 @@ func TestPricesParse(t *testing.T) {
 		Name: "p.yaml", Currency: "USD", MonthHours: 730, OnDemand: 0.126, Spot: 0.04, Network: 93 << 20, Volume: 0.08,
 		Controller: 0.126, Storage: 0.023, Put: 0.005, Get: 0.0004, Delete: 0.001, CrossZone: 0.02,
 	}, got)
-	require.Contains(t, DefaultPrices().Note, "unverified")
+	require.Contains(t, CNYPrices().Note, "unverified")
 
 	got, err = ParsePrices("p.yaml", []byte(pricesText+"controller-per-hour: 0"))
 	require.NoError(t, err)
@@ -242,7 +242,7 @@ func requirePriced(t *testing.T, p cost.Prices, u cost.Usage) {
 
 func FuzzParsePrices(f *testing.F) {
 	f.Add([]byte(pricesText))
-	f.Add([]byte(DefaultPricesYAML))
+	f.Add([]byte(CNYPricesYAML))
 	usage := cost.Estimate(ReferenceWorkload(), cost.DefaultDeployment(), 100<<20).Usage
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p, err := ParsePrices("p.yaml", data)
@@ -259,7 +259,7 @@ func FuzzParseWorkload(f *testing.F) {
 	f.Add([]byte(workloadHead + "producerRateList: [[0, 0, 1e-300], &a [23, 59, 1e9]]"))
 	f.Add([]byte("<<: {producerRateList: [[5, 1], [1500, 9]]}\n" + workloadHead))
 	f.Add(referenceYAML)
-	prices := DefaultPrices()
+	prices := CNYPrices()
 	f.Fuzz(func(t *testing.T, data []byte) {
 		w, err := ParseWorkload("w.yaml", data)
 		if err != nil {

@@ -1,4 +1,4 @@
-# A price table in US dollars. Select it with --prices usd, or copy it and enter your own prices.
+# The default price table, in US dollars. Copy it, enter your own prices, and pass the copy with --prices.
 name: AWS us-east-1, t3.micro controllers, gp3, S3 Standard, 2026-02-09
 note: The spot, request and MSK prices are unverified assumptions; `weir cost prices usd` names the sources of the others.
 currency: USD
@@ -9,8 +9,8 @@ hours-per-month: 730
 # Baseline bandwidths, each way, are from the table of bandwidths in the same repository.
 # ASSUMED: spot instances are 60% off. Their prices change by the hour and the zone.
 #
-# An estimate gives weir and Kafka each its cheapest machine. A running cluster is priced on the first, unless --machine
-# names another.
+# An estimate gives weir and Kafka each its cheapest machine. A running cluster is priced on the --machine of its
+# servers, or without that on the first.
 machines:
   - name: r6i.large
     cores: 2

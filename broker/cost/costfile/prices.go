@@ -12,10 +12,10 @@ import (
 	"github.com/weirmq/weir/internal/config/yamlfile"
 )
 
-// DefaultPricesYAML is the text of the built-in price table.
+// CNYPricesYAML is the text of the built-in table in yuan.
 //
-//go:embed prices.yaml
-var DefaultPricesYAML string
+//go:embed prices-cny.yaml
+var CNYPricesYAML string
 
 // USDPricesYAML is the text of the built-in table in US dollars.
 //
@@ -30,10 +30,10 @@ const (
 
 var currencyCode = regexp.MustCompile(`^[A-Z]{3}$`)
 
-// DefaultPrices returns the built-in price table: AWS cn-northwest-1 on 2023-10-31, in CNY.
-func DefaultPrices() cost.Prices { return mustParsePrices("prices.yaml", DefaultPricesYAML) }
+// CNYPrices returns the table of the reference day: AWS cn-northwest-1 on 2023-10-31, in CNY.
+func CNYPrices() cost.Prices { return mustParsePrices("prices-cny.yaml", CNYPricesYAML) }
 
-// USDPrices returns the built-in table of AWS us-east-1, in US dollars.
+// USDPrices returns the default table: AWS us-east-1, in US dollars.
 func USDPrices() cost.Prices { return mustParsePrices("prices-usd.yaml", USDPricesYAML) }
 
 func mustParsePrices(file, text string) cost.Prices {
@@ -46,7 +46,7 @@ func mustParsePrices(file, text string) cost.Prices {
 
 // BuiltInPrices returns the text of the built-in table in a currency, cny or usd, in either case.
 func BuiltInPrices(name string) (text string, ok bool) {
-	text, ok = map[string]string{"cny": DefaultPricesYAML, "usd": USDPricesYAML}[strings.ToLower(name)]
+	text, ok = map[string]string{"cny": CNYPricesYAML, "usd": USDPricesYAML}[strings.ToLower(name)]
 	return text, ok
 }
 
@@ -54,7 +54,7 @@ func BuiltInPrices(name string) (text string, ok bool) {
 // table.
 func LoadPrices(path string) (cost.Prices, error) {
 	if path == "" {
-		return DefaultPrices(), nil
+		return USDPrices(), nil
 	}
 	data, err := yamlfile.ReadFile(path)
 	if text, ok := BuiltInPrices(path); ok && errors.Is(err, fs.ErrNotExist) {
@@ -64,6 +64,18 @@ func LoadPrices(path string) (cost.Prices, error) {
 		return cost.Prices{}, fmt.Errorf("reading the price table: %w", err)
 	}
 	return ParsePrices(path, data)
+}
+
+// OnMachine puts weir on the machine that the flag --machine names, unless that is empty.
+func OnMachine(p cost.Prices, machine string) (cost.Prices, error) {
+	if machine == "" {
+		return p, nil
+	}
+	p, err := p.OnNamed(machine)
+	if err != nil {
+		return p, fmt.Errorf("--machine %w", err)
+	}
+	return p, nil
 }
 
 // ParsePrices parses a price table. file names it in errors, and names a table that has no name.

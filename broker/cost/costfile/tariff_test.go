@@ -53,7 +53,7 @@ func TestBadTariffs(t *testing.T) {
 		"expected a three-letter code":             {"USD", "=1+1"},
 		"hours-per-month: expected a number from":  {"730", "0"},
 		"decimals: expected a whole number from 0": {"decimals: 2", "decimals: 2.5"},
-		"this is a price table of weir cost":       {ExampleTariffYAML, DefaultPricesYAML},
+		"this is a price table of weir cost":       {ExampleTariffYAML, CNYPricesYAML},
 	} {
 		_, err := editedTariff(edits...)
 		require.ErrorContains(t, err, want)

@@ -65,6 +65,8 @@ type Options struct {
 	Budget      string // of the object WAL, as --wal-budget takes it; "" for the default
 	Size        string // a name in package sizes; "" for none
 	Retention   string // as --retention takes it; "" for the default
+	Prices      string // a price table's file or built-in name; "" for the default
+	Machine     string // a name in that table; "" for that of the size
 	Routing     bool
 	ZonalStores []string // each ZONE=URL or ZONE=FILE
 	Subnets     zone.Subnets
@@ -94,6 +96,7 @@ type Result struct {
 	FleetFlags string
 	Size       sizes.Size // the zero value if the cluster has none
 	OwnBudget  bool       // --wal-budget has replaced the budget of Size
+	Machine    string     // in the nodes' files; "" if they name none
 }
 
 // record holds the choices made for a cluster's first nodes that nodes added later must share. It is stored in CADir.
@@ -104,6 +107,10 @@ type record struct {
 
 	Size      string `json:"size,omitempty"`
 	Retention string `json:"retention,omitempty"`
+
+	// Prices is the name of a built-in table, or pricesFile. Machine is empty if the size decides it.
+	Prices  string `json:"prices,omitempty"`
+	Machine string `json:"machine,omitempty"`
 
 	// Shared is the path of SharedDir in the nodes' files; "" if its first nodes shared no directory.
 	Shared string `json:"shared"`
@@ -204,7 +211,7 @@ func plan(o Options) (c *cluster, err error) {
 	if err := errors.Join(c.chooseBudget(o.Budget), c.chooseSize(o.Size)); err != nil {
 		return nil, err
 	}
-	if err := c.chooseStore(o); err != nil {
+	if err := errors.Join(c.choosePrices(o), c.chooseStore(o)); err != nil {
 		return nil, err
 	}
 	if err := c.chooseZonalStores(o); err != nil {
@@ -433,6 +440,7 @@ func (c *cluster) result(dir string, nodes []Node) Result {
 		FleetFlags: c.fleetFlags(),
 		Size:       c.size,
 		OwnBudget:  c.Budget != "",
+		Machine:    c.machine(),
 	}
 }
 

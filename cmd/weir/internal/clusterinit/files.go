@@ -38,7 +38,7 @@ func (c *cluster) addNodeDir(t *tree, n Node, header string) error {
 		t.secret(dir, name, c.files[name])
 	}
 	config := header + c.nodeZone(n) + c.nodeFleet(n) + c.nodeStorage(n) + nodeSecurity + c.nodeProtocols(n)
-	t.public(dir, ConfigFile, []byte(config+c.sizeSettings()))
+	t.public(dir, ConfigFile, []byte(config+c.priceSettings()+c.sizeSettings()+c.sizeMachineSetting()))
 	return nil
 }
 

@@ -53,8 +53,11 @@ func Resize(o Options) (Result, error) {
 			"the size's budget replaces yours; to keep that, repeat this command with --wal-budget %s", earlierBudget))
 	}
 	for _, e := range edits {
-		err := e.apply(c.dir)
+		err := c.apply(e)
 		if errors.Is(err, fs.ErrNotExist) { // the directory was moved to its machine, or its node is retired
+			if filepath.Base(e.path) == ConfigFile {
+				e.text += c.sizeMachineSetting()
+			}
 			result.Warnings = append(result.Warnings,
 				fmt.Sprintf("%s is missing; if it is still in use, set these in it: %s", e.path, e.settings()))
 		} else if err != nil {
@@ -75,13 +78,15 @@ type edit struct {
 	text string
 }
 
-func (e edit) apply(dir string) error {
-	path := filepath.Join(dir, e.path)
+func (c *cluster) apply(e edit) error {
+	path := filepath.Join(c.dir, e.path)
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	kept := slices.DeleteFunc(slices.Collect(strings.Lines(string(data))), func(line string) bool {
+	lines := slices.Collect(strings.Lines(string(data)))
+	e = c.resizeMachine(e, lines)
+	kept := slices.DeleteFunc(lines, func(line string) bool {
 		return slices.ContainsFunc(e.old, func(start string) bool { return strings.HasPrefix(line, start) })
 	})
 	return replaceFile(path, []byte(strings.TrimRight(strings.Join(kept, ""), "\n")+"\n"+e.text))

@@ -52,9 +52,9 @@ func TestAResizeChangesOnlyTheSizesLines(t *testing.T) {
 	}
 	result, small := resize("small")
 	require.Contains(t, result.Warnings, "node-3/weir.yaml is missing; if it is still in use, set these in it: "+
-		"memory: 896MiB, wal-budget: 2, gather-leaders-below: 3MiB")
+		"memory: 896MiB, wal-budget: 2, gather-leaders-below: 3MiB, machine: t4g.small")
 	require.Equal(t, strings.Replace(edited, "wal-budget: 7\n", "", 1)+"\n\n"+sizeHelp+
-		"memory: 896MiB\nwal-budget: 2\ngather-leaders-below: 3MiB\n", small["node-1/"+ConfigFile])
+		"memory: 896MiB\nwal-budget: 2\ngather-leaders-below: 3MiB\nmachine: t4g.small\n", small["node-1/"+ConfigFile])
 	require.Contains(t, small["client/"+javaFile], "\nbatch.size=262144\n")
 	require.Contains(t, small["client/"+javaFile], "\nrequest.timeout.ms=5000\n")
 

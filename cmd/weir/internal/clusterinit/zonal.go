@@ -40,6 +40,9 @@ func zonalStoreFile(index int) string { return fmt.Sprintf("zonal-store-%d.yaml"
 // copiedFiles returns the names of the files that every node has a copy of.
 func (c *cluster) copiedFiles() []string {
 	names := slices.Clone(sharedFiles)
+	if c.Prices == pricesFile {
+		names = append(names, pricesFile)
+	}
 	if c.Zonal {
 		names = append(names, ZonalFile)
 	}

@@ -63,7 +63,7 @@ const (
 // Day returns the options of the whole reference day.
 func Day() Options {
 	return Options{
-		Seed: 1, Workload: costfile.ReferenceWorkload(), To: cost.Day, Prices: costfile.DefaultPrices(),
+		Seed: 1, Workload: costfile.ReferenceWorkload(), To: cost.Day, Prices: costfile.CNYPrices(),
 		Cloud: quickCloud(), Bounds: Bounds{LagP99: 5 * time.Second, Lag: deliveryTimeout, Wait: deliveryTimeout},
 		SpotLosses: dayLosses, ByteScale: 1 << 15, Zones: 1, StoreLatency: 40 * time.Millisecond,
 		Store: RealisticStore,

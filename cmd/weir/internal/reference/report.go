@@ -116,7 +116,7 @@ func (r *Report) finish(o *Options, v Verdict, losses []SpotLoss) {
 		e := cost.EstimatePeriod(o.Workload, o.deployment(), o.Prices.Capacity(), o.From, o.To)
 		r.Estimate = new(o.Prices.Bill(e.Usage, cost.FinalBytes))
 	}
-	if r.WholeDay() && o.Zones == 1 && o.isReference() && reflect.DeepEqual(o.Prices, costfile.DefaultPrices()) {
+	if r.WholeDay() && o.Zones == 1 && o.isReference() && reflect.DeepEqual(o.Prices, costfile.CNYPrices()) {
 		published, _ := cost.Published()
 		r.Published = &published
 	}

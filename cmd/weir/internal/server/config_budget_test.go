@@ -53,7 +53,7 @@ func TestZoneRoutingDecidesByThePriceTable(t *testing.T) {
 	const interval = 100 * time.Millisecond
 	for flags, want := range map[string]int64{
 		"":              costfile.USDPrices().RelayBreakEven(interval),
-		" --prices cny": costfile.DefaultPrices().RelayBreakEven(interval),
+		" --prices cny": costfile.CNYPrices().RelayBreakEven(interval),
 		" --prices cny --zone-routing-min-rate 2MiB":               2 << 20,
 		" --zone-routing-min-rate auto --zone-routing-interval 1s": costfile.USDPrices().RelayBreakEven(time.Second),
 	} {

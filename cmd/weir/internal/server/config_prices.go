@@ -9,19 +9,22 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/broker/cost/costfile"
+	"github.com/weirmq/weir/broker/node"
 )
 
-// priceSettings is the section of the --prices flag.
+// priceSettings is the section of --prices and --machine.
 type priceSettings struct {
 	optionalSteps
 
-	file  string
-	table cost.Prices // loaded by validate
+	file, machine string
+	table         cost.Prices // loaded by validate
 }
 
 func (s *priceSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&s.file, "prices", "", "price table FILE, or cny or usd, for the cost metrics, the console and the "+
-		"decision when zone routing pays; see weir cost prices (default: cny for costs, and usd for that decision)")
+	f.StringVar(&s.file, "prices", "", "price table FILE, or usd or cny, for weir cost, the cost metrics, the console "+
+		"and the decision when zone routing pays; see weir cost prices (default: usd)")
+	f.StringVar(&s.machine, "machine", "", "NAME of this node's machine in the price table, for weir cost, the cost "+
+		"metrics and the console (default: the table's first)")
 }
 
 func (s *priceSettings) validate(*serverConfig) (err error) {
@@ -29,16 +32,13 @@ func (s *priceSettings) validate(*serverConfig) (err error) {
 	if err != nil {
 		return fmt.Errorf("--prices: %w", err)
 	}
-	return nil
+	s.table, err = costfile.OnMachine(s.table, s.machine)
+	return err
 }
 
-// forRouting returns the prices by which zone routing decides. Without --prices they are those in US dollars. Of the
-// built-in tables that one has the dearest requests for its traffic, so that routing costs nobody more than it saves.
-func (s *priceSettings) forRouting() cost.Prices {
-	if s.file == "" {
-		return costfile.USDPrices()
-	}
-	return s.table
+func (s *priceSettings) configure(_ *serverConfig, cfg *node.Config) error {
+	cfg.Prices = &s.table
+	return nil
 }
 
 // hasFreeWALRequests reports whether the table says that the PUTs of an object WAL cost nothing.

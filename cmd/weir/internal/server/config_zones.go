@@ -170,7 +170,7 @@ func (z *zoneSettings) configure(c *serverConfig, cfg *node.Config) error {
 	}
 	cfg.Zones.Routing = zone.Routing{
 		Enabled: true, Listener: z.listener, FirstPort: z.ports.First, Ports: z.ports.Len(),
-		MinRate: z.minRate.For(c.prices.forRouting(), z.interval),
+		MinRate: z.minRate.For(c.prices.table, z.interval),
 	}
 	if z.intervalGiven {
 		cfg.Zones.Routing.Interval = z.interval

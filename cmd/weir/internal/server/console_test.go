@@ -30,7 +30,7 @@ func recordConsole(mux *http.ServeMux, method, path string) *httptest.ResponseRe
 
 func TestConsoleRoutes(t *testing.T) {
 	var samples atomic.Int32
-	cache := newConsoleCache(costfile.DefaultPrices(), func() *console.Sample {
+	cache := newConsoleCache(costfile.USDPrices(), func() *console.Sample {
 		samples.Add(1)
 		return &console.Sample{Standalone: true}
 	})
@@ -57,7 +57,7 @@ func TestConsoleRoutes(t *testing.T) {
 
 func TestConsoleSaysThatTheNodeIsStarting(t *testing.T) {
 	mux := http.NewServeMux()
-	addConsole(mux, costfile.DefaultPrices(), func() *node.Node { return nil })
+	addConsole(mux, costfile.USDPrices(), func() *node.Node { return nil })
 	require.Equal(t, 200, recordConsole(mux, "GET", "/").Code)
 	w := recordConsole(mux, "GET", "/console/api/summary")
 	require.Equal(t, 503, w.Code)

@@ -26,7 +26,7 @@ func runWeir(args ...string) (string, error) { return clitest.Execute(rootComman
 func startMeteredNode(t *testing.T, change func(*node.Config)) (*node.Node, string) {
 	n := clitest.StartNode(t, change)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	side, err := startHTTP("127.0.0.1:0", httpSecuritySettings{}, costfile.DefaultPrices(), log,
+	side, err := startHTTP("127.0.0.1:0", httpSecuritySettings{}, costfile.USDPrices(), log,
 		func() *node.Node { return n })
 	require.NoError(t, err)
 	t.Cleanup(side.stop)

@@ -54,7 +54,7 @@ func TestDashboardAlertsAndManualMatchTheExportedMetrics(t *testing.T) {
 		require.Regexp(t, `weir_group_lag\{group="a\\"b\\n\x{FFFD}#\w+",topic="orders",type="classic"\} 6\n`, scrape)
 		require.Contains(t, scrape, "\nweir_stored_bytes ")
 	}, time.Minute, 20*time.Millisecond)
-	require.Contains(t, scrape, `weir_cost_per_hour{currency="CNY",item="instances"} 0.88313`)
+	require.Contains(t, scrape, `weir_cost_per_hour{currency="USD",item="instances"} 0.126`)
 	require.Contains(t, scrape, "\nweir_offline_partitions 0\n")
 	require.Contains(t, scrape, "\ngo_goroutines ")
 	require.Contains(t, scrape, "\nprocess_cpu_seconds_total ")

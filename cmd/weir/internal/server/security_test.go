@@ -132,7 +132,7 @@ func TestHTTPClientAgainstTLSAndAToken(t *testing.T) {
 	h, _ := loggingHost(t)
 	files, token := tlstest.NewCA(t, "ca").Issue("node"), clitest.SecretFile(t, clitest.PlantedSecret)
 	security := httpSecuritySettings{files: files, tokenFile: token}
-	side, err := startHTTP("127.0.0.1:0", security, costfile.DefaultPrices(), h.Log(), func() *node.Node { return nil })
+	side, err := startHTTP("127.0.0.1:0", security, costfile.USDPrices(), h.Log(), func() *node.Node { return nil })
 	require.NoError(t, err)
 	defer side.stop()
 	addr := side.listener.Addr().String()

@@ -27,26 +27,31 @@ const (
 type pricingFlags struct {
 	file, machine  string
 	asJSON         bool
+	baselines      bool
 	kafka          cost.Kafka
 	localRetention time.Duration
 }
 
 func (p *pricingFlags) flags(f *pflag.FlagSet) {
 	kafka := cost.DefaultKafka()
-	f.StringVar(&p.file, "prices", "", "price table `FILE`, or cny (the default) or usd; see weir cost prices")
+	f.StringVar(&p.file, "prices", "", "price table `FILE`, or usd or cny; see weir cost prices "+
+		"(default: that of the servers, or in an estimate usd)")
 	f.StringVar(&p.machine, "machine", "", "`NAME` of the machine in the price table on which weir's brokers run "+
-		"(default: the first, or in an estimate the cheapest)")
+		"(default: that of the servers, or in an estimate the cheapest)")
+	f.BoolVar(&p.baselines, "baselines", false,
+		"also compare with Kafka on three replicas and dedicated controllers, whatever weir's durability is")
 	f.BoolVar(&p.asJSON, "json", false, "print JSON")
 	f.IntVar(&p.kafka.Controllers, "kafka-controllers", kafka.Controllers,
-		"dedicated controller instances of the Kafka cluster")
+		"dedicated controller instances of the Kafka clusters of --baselines, which it implies")
 	f.Float64Var(&p.kafka.Target, "kafka-target", kafka.Target, "network utilisation of a Kafka broker at the peak")
 	f.Float64Var(&p.kafka.DiskFill, "kafka-disk-fill", kafka.DiskFill, "used fraction of the Kafka brokers' volumes")
 	f.DurationVar(&p.localRetention, "kafka-local-retention", time.Duration(kafka.LocalHours*float64(time.Hour)),
 		"how long Kafka with tiered storage keeps records on its volumes")
 }
 
-// load validates the flags and reads the price table.
-func (p *pricingFlags) load() (cost.Prices, error) {
+// load validates the flags and reads the price table. It leaves the choice of the machine to the caller.
+func (p *pricingFlags) load(f *pflag.FlagSet) (cost.Prices, error) {
+	p.baselines = p.baselines || f.Changed("kafka-controllers")
 	p.kafka.LocalHours = p.localRetention.Hours()
 	err := errors.Join(
 		flagBetween("kafka-local-retention", p.localRetention, time.Minute, 7*cost.Day),
@@ -56,20 +61,7 @@ func (p *pricingFlags) load() (cost.Prices, error) {
 	if err != nil {
 		return cost.Prices{}, err
 	}
-	return loadPrices(p.file, p.machine)
-}
-
-// loadPrices reads a price table, and puts weir on the machine of that name unless it is empty.
-func loadPrices(file, machine string) (cost.Prices, error) {
-	prices, err := costfile.LoadPrices(file)
-	if err != nil || machine == "" {
-		return prices, err
-	}
-	prices, err = prices.OnNamed(machine)
-	if err != nil {
-		return prices, fmt.Errorf("--machine %w", err)
-	}
-	return prices, nil
+	return costfile.LoadPrices(p.file)
 }
 
 // flagBetween returns an error unless low <= value <= high, which NaN never is.
@@ -93,9 +85,9 @@ func costCommand() *cobra.Command {
 	var c meterFlags
 	cmd := &cobra.Command{
 		Use: "cost", Short: "Show the bill per hour and per topic, beside that of Kafka",
-		Long: `Meter a running server or cluster for --duration, and print its bill per hour and per topic beside those
-of the cheapest Kafka and Amazon MSK clusters with the same durability and traffic. Further tables price
-Kafka with three replicas, in one zone and in several. Ctrl-C ends the measurement early.
+		Long: `Meter a running server or cluster for --duration, and print its bill beside those of the cheapest Kafka
+and Amazon MSK clusters with the same durability and traffic, and then each topic's share. The prices and
+the machine are those of the servers' --prices and --machine. Ctrl-C ends the measurement early.
 
 Without --http or --cluster, the command tries the default of each, in that order. Whatever it could
 not measure, such as an unreachable node, is listed under the bill. See docs/operate/cost.md for the method.`,
@@ -120,10 +112,10 @@ not measure, such as an unreachable node, is listed under the bill. See docs/ope
 
 func costPricesCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "prices [cny|usd]", Short: "Print a built-in price table, as a template for --prices",
+		Use: "prices [usd|cny]", Short: "Print a built-in price table, as a template for --prices",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name := "cny"
+			name := "usd"
 			if len(args) > 0 {
 				name = args[0]
 			}
@@ -138,7 +130,7 @@ func costPricesCommand() *cobra.Command {
 }
 
 func (c *meterFlags) run(cmd *cobra.Command, _ []string) error {
-	prices, err := c.load()
+	table, err := c.load(cmd.Flags())
 	err = errors.Join(err, flagBetween("duration", c.duration, costDurationMin, costDurationMax),
 		flagBetween("zones", c.zones, 0, costZonesMax), flagBetween("top", c.top, 0, 1_000_000))
 	if err != nil {
@@ -153,6 +145,10 @@ func (c *meterFlags) run(cmd *cobra.Command, _ []string) error {
 	err = withUsageSource(cmd.Context(), c.http, c.cluster, func(source usageSource) error {
 		ctx, cancel := cli.Interrupted(cmd)
 		defer cancel()
+		prices, caveats, err := c.choosePrices(table, source.sample())
+		if err != nil {
+			return err
+		}
 		if !c.asJSON {
 			cmd.PrintErrf("measuring for %s\n", c.duration)
 		}
@@ -165,6 +161,8 @@ func (c *meterFlags) run(cmd *cobra.Command, _ []string) error {
 			m.Usage.Traffic.Zones, m.Usage.Traffic.Crossed = c.zones, nil
 		}
 		report = newMeterReport(m, prices, c.kafka)
+		report.Missing = append(report.Missing, caveats...)
+		report.showsBaselines = c.baselines
 		if c.zones == 0 {
 			report.ZoneWarnings = m.Zones.Warnings()
 		}
@@ -179,6 +177,31 @@ func (c *meterFlags) run(cmd *cobra.Command, _ []string) error {
 	}
 	_, err = io.WriteString(cmd.OutOrStdout(), report.text(c.top))
 	return err
+}
+
+// choosePrices returns the servers' own table and machine, as far as no flag replaces them. table is that of --prices.
+func (c *meterFlags) choosePrices(table cost.Prices, s cost.Sample) (_ cost.Prices, caveats []string, _ error) {
+	own, others := s.Prices()
+	if own != nil && c.file == "" {
+		table = *own
+	}
+	if own == nil || c.machine != "" {
+		table, err := costfile.OnMachine(table, c.machine)
+		return table, nil, err
+	}
+	if len(others) > 0 {
+		caveats = append(caveats, fmt.Sprintf("the nodes %v have another --machine or --prices than the first broker, "+
+			"and are priced like it", others))
+	}
+	on, err := table.OnNamed(own.Machine)
+	if err == nil {
+		return on, caveats, nil
+	}
+	if own.Machine != "" && len(table.Machines) > 0 {
+		caveats = append(caveats, fmt.Sprintf("the price table lacks the servers' machine, %s; choose one with --machine",
+			cli.Printable(own.Machine)))
+	}
+	return table, caveats, nil
 }
 
 func printCostJSON[T meterReport | estimateReport](w io.Writer, report *T) error {

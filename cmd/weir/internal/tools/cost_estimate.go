@@ -35,7 +35,7 @@ func costEstimateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "estimate WORKLOAD", Short: "Estimate the bill for a workload file, without a cluster",
 		Long: `Estimate one day's bill for a workload, beside those of the cheapest Kafka and Amazon MSK clusters
-with the same durability. Further tables price Kafka with three replicas, in one zone and in several.
+with the same durability. --baselines adds Kafka with three replicas, in one zone and in several.
 
 WORKLOAD is a workload file of the OpenMessaging Benchmark, as for weir bench, with a fixed producerRate
 or a producerRateList of [hour, minute, messages per second] points. See docs/operate/cost.md for the method.
@@ -46,7 +46,7 @@ The smallest file is:
   messageSize: 1024
   subscriptionsPerTopic: 2
   producerRate: 50000`,
-		Example: `  weir cost estimate workload.yaml --retention 7d --zones 3 --prices usd
+		Example: `  weir cost estimate workload.yaml --retention 7d --zones 3
   weir cost estimate workload.yaml --size small`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -62,8 +62,8 @@ The smallest file is:
 
 func (c *estimateFlags) flags(f *pflag.FlagSet) {
 	c.pricingFlags.flags(f)
-	f.StringVar(&c.size, "size", "", "small, medium or large: the cluster of weir init --size, in three zones and at "+
-		"the usd prices; other flags override its settings")
+	f.StringVar(&c.size, "size", "", "small, medium or large: the cluster of weir init --size, in three zones; "+
+		"other flags override its settings")
 	f.Var((*cli.ByteSize)(&c.GatherBelow), "gather-leaders-below",
 		"produced bytes a second below which one node leads all partitions, and alone writes a WAL; 0 is off")
 	f.Var((*cli.RetentionAge)(&c.Retention), "retention", "how long records are kept, such as 12h or 7d")
@@ -134,7 +134,10 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 	if c.WALBudget != 0 && cmd.Flags().Changed("wal-linger") {
 		return server.ErrBudgetAndLinger
 	}
-	prices, pricesErr := c.load()
+	prices, pricesErr := c.load(cmd.Flags())
+	if pricesErr == nil {
+		prices, pricesErr = costfile.OnMachine(prices, c.machine)
+	}
 	workload, err := costfile.LoadWorkload(args[0])
 	if err := errors.Join(pricesErr, err); err != nil {
 		return err
@@ -151,6 +154,7 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 		pricedUsage: priceUsage("day", e.Usage, prices, c.kafka, cost.FinalBytes, cost.Integral),
 		Warnings:    append([]string{}, e.Warnings...),
 	}
+	r.showsBaselines = c.baselines
 	r.Headline.Conditions = append(r.Headline.Conditions, c.describeWorkload(workload))
 	r.Assumptions = append(r.Assumptions, c.assumptions(e, prices)...)
 	r.Assumptions = append(r.Assumptions, c.zoneAssumptions(workload)...)
@@ -223,12 +227,15 @@ func describeCapacity(prices cost.Prices) string {
 
 func (r *estimateReport) text() string {
 	t := &r.Usage.Traffic
-	return fmt.Sprintf("workload %s: %d partition(s), peak %s MiB/s in and %s MiB/s out\n\n%s\n"+
-		"Storage is charged for the full store all day. Integrated over the day on which it fills: weir %s, Kafka %s.\n"+
-		"\n%s%s%s%s", r.Workload, r.Partitions, cli.FormatAmount(t.PeakIn/(1<<20)), cli.FormatAmount(t.PeakOut/(1<<20)),
-		r.billTable(), r.money(r.OtherMethod.Weir.Total), r.money(r.OtherMethod.Kafka.Total),
-		r.baselineTables(), r.smallControllersLine()+r.walChoiceTable()+r.walPolicyTable("in this bill", walEstimateNote),
-		formatCostList("Assumptions", r.Assumptions), formatCostList("Warnings", r.Warnings))
+	const otherMethod = "Storage is charged for the full store all day. Integrated over the day on which it fills"
+	baselines := r.baselineTables(otherMethod)
+	if r.showsBaselines {
+		baselines += r.smallControllersLine()
+	}
+	return fmt.Sprintf("workload %s: %d partition(s), peak %s MiB/s in and %s MiB/s out\n\n",
+		r.Workload, r.Partitions, cli.FormatAmount(t.PeakIn/(1<<20)), cli.FormatAmount(t.PeakOut/(1<<20))) +
+		r.billTable() + baselines + r.walChoiceTable() + r.walPolicyTable("in this bill", walEstimateNote) +
+		r.assumptionList() + formatCostList("Warnings", r.Warnings)
 }
 
 func (r *estimateReport) smallControllersLine() string {

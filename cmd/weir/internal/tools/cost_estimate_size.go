@@ -23,7 +23,6 @@ func (c *estimateFlags) applySize(f *pflag.FlagSet) error {
 		nodeShare = 1
 	}
 	for _, setting := range []struct{ flag, value string }{
-		{"prices", "usd"},
 		{"machine", size.Machine},
 		{"zones", "3"},
 		{"zone-routing", "true"},

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,9 @@ type pricedUsage struct {
 	Assumptions  []string        `json:"assumptions"`
 
 	WALPolicies []cost.WALPolicyCost `json:"object_wal_policies,omitempty"`
+
+	showsBaselines      bool     // in the text; the JSON always has them
+	baselineAssumptions []string // those of Assumptions that concern only the baselines
 }
 
 func priceUsage(period string, u cost.Usage, p cost.Prices, k cost.Kafka, method, other cost.Method) pricedUsage {
@@ -31,7 +35,7 @@ func priceUsage(period string, u cost.Usage, p cost.Prices, k cost.Kafka, method
 		Comparison: p.Compare(u, k, method), OtherMethod: p.Compare(u, k, other), Baselines: p.Baselines(u, k, method),
 		Headline: p.Headline(u, k, method),
 	}
-	zones := "The itemized bill has brokers and clients in one zone."
+	zones := "The bill has brokers and clients in one zone."
 	switch {
 	case u.Traffic.Crossed != nil && period == "hour":
 		zones = fmt.Sprintf("weir's traffic between zones is measured. Kafka's is calculated for brokers and clients "+
@@ -44,31 +48,65 @@ func priceUsage(period string, u cost.Usage, p cost.Prices, k cost.Kafka, method
 	}
 	r.Assumptions = []string{
 		strings.TrimSpace(fmt.Sprintf("Prices: %s. %s", strings.TrimSuffix(p.Name, "."), p.Note)),
-		fmt.Sprintf("Kafka by the published method: %d brokers and %d controllers, on demand, at most %s busy at the "+
-			"peak; %d replicas on volumes %s full.", r.KafkaBrokers, k.Controllers, formatPercent(k.Target), cost.KafkaReplicas,
-			formatPercent(k.DiskFill)),
+		fmt.Sprintf("Kafka runs on demand, at most %s busy at the peak, on volumes that are %s full.",
+			formatPercent(k.Target), formatPercent(k.DiskFill)),
 		zones,
 	}
-	r.Assumptions = append(r.Assumptions, r.Baselines.Assumptions...)
+	published := fmt.Sprintf("Kafka by the published method: %d brokers and %d controllers, with %d replicas.",
+		r.KafkaBrokers, k.Controllers, cost.KafkaReplicas)
+	r.baselineAssumptions = append([]string{published}, r.Baselines.Assumptions...)
+	r.Assumptions = append(r.Assumptions, r.baselineAssumptions...)
 	return r
 }
 
-// headline renders the comparison at equal durability, with its conditions.
-func (r *pricedUsage) headline() string {
-	h := r.Headline
-	rows := [][]string{
-		{"EQUAL DURABILITY", r.Currency + " PER " + strings.ToUpper(r.Period)},
-		{"weir", r.money(h.Weir)},
-		{"Kafka", r.money(h.Kafka.Bill.Total)},
-	}
-	if h.MSK != nil {
-		rows = append(rows, []string{"MSK", r.money(h.MSK.Bill.Total)})
-	}
-	return cli.FormatCostTable(rows, 1) + "\n" + h.Verdict + "\n- " + strings.Join(h.Conditions, "\n- ") + "\n\n"
+func (r *pricedUsage) assumptionList() string {
+	hidden := func(text string) bool { return !r.showsBaselines && slices.Contains(r.baselineAssumptions, text) }
+	return formatCostList("Assumptions", slices.DeleteFunc(slices.Clone(r.Assumptions), hidden))
 }
 
-// billTable renders both bills, with the usage behind each of weir's items.
+// billTable renders the bills of equal durability with the usage behind each of weir's items, and their conditions.
 func (r *pricedUsage) billTable() string {
+	h := r.Headline
+	names, bills := []string{"WEIR", "KAFKA"}, []cost.Bill{r.Weir, h.Kafka.Bill}
+	machines := []string{"machine", cli.Printable(r.Prices.Machine), h.Kafka.Machine}
+	if h.MSK != nil {
+		names = append(names, "MSK")
+		bills = append(bills, h.MSK.Bill)
+		machines = append(machines, h.MSK.Machine)
+	}
+	rows := r.itemRows(names, bills)
+	for i, usage := range append([]string{"WEIR'S USAGE"}, r.describeUsage()...) {
+		rows[i] = append(rows[i], usage)
+	}
+	if r.Prices.Machine != "" {
+		rows = append(rows, machines)
+	}
+	for i := range rows {
+		rows[i] = append(rows[i], make([]string, len(rows[0])-len(rows[i]))...)
+	}
+	return cli.FormatCostTable(rows, len(bills)) + "\n" + h.Verdict + "\n- " + strings.Join(h.Conditions, "\n- ") + "\n"
+}
+
+// itemRows returns a heading, the items and the totals, with a column for each bill.
+func (r *pricedUsage) itemRows(names []string, bills []cost.Bill) [][]string {
+	rows := [][]string{append([]string{r.Currency + " PER " + strings.ToUpper(r.Period)}, names...)}
+	add := func(name string, amount func(cost.Bill) string) {
+		row := []string{name}
+		for _, b := range bills {
+			row = append(row, amount(b))
+		}
+		rows = append(rows, row)
+	}
+	for i, line := range r.Weir.Lines() {
+		add(line.Name, func(b cost.Bill) string { return r.money(b.Lines()[i].Amount) })
+	}
+	add("total", func(b cost.Bill) string { return r.money(b.Total) })
+	add("per month", func(b cost.Bill) string { return fmt.Sprintf("%.2f", b.Total*r.Prices.MonthHours/r.Usage.Hours) })
+	return rows
+}
+
+// describeUsage has a text for each of a bill's Lines.
+func (r *pricedUsage) describeUsage() []string {
 	u := &r.Usage
 	used := []string{
 		cli.FormatAmount(u.OnDemandHours) + " h", cli.FormatAmount(u.SpotHours) + " h",
@@ -94,22 +132,23 @@ func (r *pricedUsage) billTable() string {
 	if u.ControllerHours > 0 {
 		used[0] += ", of which " + cli.FormatAmount(u.ControllerHours) + " h controller-only"
 	}
-	rows := [][]string{{r.Currency + " PER " + strings.ToUpper(r.Period), "WEIR", "KAFKA", "WEIR'S USAGE"}}
-	for i, line := range r.Weir.Lines() {
-		rows = append(rows, []string{line.Name, r.money(line.Amount), r.money(r.Kafka.Lines()[i].Amount), used[i]})
-	}
-	month := r.Prices.MonthHours / u.Hours
-	rows = append(rows, []string{"total", r.money(r.Weir.Total), r.money(r.Kafka.Total), ""},
-		[]string{"per month", r.money(r.Weir.Total * month), r.money(r.Kafka.Total * month), ""})
-	return r.headline() + cli.FormatCostTable(rows, 2) + "\nFrom this table on, Kafka has three replicas and " +
-		"dedicated controllers, whatever weir's durability is.\nThe itemized bill follows the published method, which " +
-		"has no tiered storage."
+	return used
 }
 
-// baselineTables renders the totals of all Kafka clusters, and the traffic between zones behind them.
-func (r *pricedUsage) baselineTables() string {
+// baselineTables renders the other Kafka clusters, if they were asked for. otherMethod introduces the totals by the
+// other storage method.
+func (r *pricedUsage) baselineTables(otherMethod string) string {
+	if !r.showsBaselines {
+		return ""
+	}
+	items := r.itemRows([]string{"WEIR", "KAFKA, PUBLISHED METHOD"}, []cost.Bill{r.Weir, r.Kafka})
 	totals, traffic := r.Baselines.Table(r.decimals()), r.Baselines.TrafficTable()
-	return cli.FormatCostTable(totals, len(totals[0])-1) + "\n" + cli.FormatCostTable(traffic, len(traffic[0])-1)
+	return "\nIn the next three tables, Kafka has three replicas and dedicated controllers, whatever weir's durability " +
+		"is.\nThe published method is that of AutoMQ's cost report, which has no tiered storage.\n\n" +
+		cli.FormatCostTable(items, 2) +
+		fmt.Sprintf("%s: weir %s, Kafka %s.\n\n",
+			otherMethod, r.money(r.OtherMethod.Weir.Total), r.money(r.OtherMethod.Kafka.Total)) +
+		cli.FormatCostTable(totals, len(totals[0])-1) + "\n" + cli.FormatCostTable(traffic, len(traffic[0])-1)
 }
 
 func (r *pricedUsage) decimals() int {
@@ -146,22 +185,29 @@ func newMeterReport(m cost.Measurement, p cost.Prices, k cost.Kafka) *meterRepor
 		r.Assumptions = append(r.Assumptions, zonalAtBucketPrices)
 	}
 	r.Assumptions = append(r.Assumptions,
-		"Each node is one instance. Its volumes are its WAL and metadata log, without a boot disk.",
-		"Topics share weir's object storage and Kafka's volumes by stored bytes, and all else by bytes in plus out.")
+		p.DescribeMachine()+" A node's volumes are its WAL and metadata log, without a boot disk.",
+		"Topics share the object storage by stored bytes, and all else by bytes in plus out.")
 	return r
 }
 
 // text renders the report with at most top topics, or with all if top is 0.
 func (r *meterReport) text(top int) string {
 	measured := time.Duration(r.MeasuredSeconds * float64(time.Second)).Round(100 * time.Millisecond)
-	return fmt.Sprintf("cluster %s, measured for %s: %s/s in, %s/s out\nconnections at the peak: %d\n\n%s\n"+
-		"Storage is integrated over time. With the final bytes charged throughout: weir %s, Kafka %s.\n\n%s\n%s%s%s%s",
+	text := fmt.Sprintf("cluster %s, measured for %s: %s/s in, %s/s out\nconnections at the peak: %d\n\n",
 		r.Cluster, measured, cli.FormatGiB(r.Usage.Traffic.InGiB/3600), cli.FormatGiB(r.Usage.Traffic.OutGiB/3600),
-		r.PeakConnections, r.billTable(), r.money(r.OtherMethod.Weir.Total), r.money(r.OtherMethod.Kafka.Total),
-		r.baselineTables(), r.zoneTable()+r.topicTable(top)+r.walPolicyTable("measured", walMeterNote),
-		formatCostList("Assumptions", r.Assumptions), formatCostList("Warning, the bill is incomplete", r.Missing),
-		formatCostList("Warning, zones are unknown", r.ZoneWarnings))
+		r.PeakConnections) + r.billTable()
+	if measured < steadySample {
+		text += fmt.Sprintf("- The month repeats these %s, and with them any restart or move. Before you quote it, "+
+			"measure with --duration 10m.\n", measured)
+	}
+	return text + r.baselineTables("Storage is integrated over time. With the final bytes charged throughout") + "\n" +
+		r.zoneTable() + r.topicTable(top) + r.walPolicyTable("measured", walMeterNote) + r.assumptionList() +
+		formatCostList("Warning, the bill is incomplete", r.Missing) +
+		formatCostList("Warning, zones are unknown", r.ZoneWarnings)
 }
+
+// steadySample is the shortest measurement that the requests of one restart do not dominate.
+const steadySample = 5 * time.Minute
 
 // zoneTable renders the measured rates, if the bill is based on them.
 func (r *meterReport) zoneTable() string {
@@ -177,10 +223,10 @@ func (r *meterReport) zoneTable() string {
 }
 
 func (r *meterReport) topicTable(top int) string {
-	rows := [][]string{{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "STORED", "WEIR", "KAFKA"}}
+	rows := [][]string{{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "STORED", r.Currency + " PER HOUR"}}
 	row := func(t cost.TopicBill) []string {
 		return []string{t.Name, fmt.Sprint(t.Partitions), cli.FormatGiB(t.InGiB / 3600), cli.FormatGiB(t.OutGiB / 3600),
-			cli.FormatGiB(t.Stored.FinalGiB), r.money(t.Weir), r.money(t.Kafka)}
+			cli.FormatGiB(t.Stored.FinalGiB), r.money(t.Weir)}
 	}
 	var others, total cost.TopicBill
 	var unallocated [][]string
@@ -202,7 +248,7 @@ func (r *meterReport) topicTable(top int) string {
 		rows = append(rows, row(others))
 	}
 	total.Name = "(total)"
-	return cli.FormatCostTable(append(append(rows, unallocated...), row(total)), 6)
+	return cli.FormatCostTable(append(append(rows, unallocated...), row(total)), 5)
 }
 
 func formatCostList(title string, items []string) string {

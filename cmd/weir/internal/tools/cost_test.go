@@ -44,7 +44,7 @@ func TestCostEstimateMatchesItsDocumentation(t *testing.T) {
 }
 
 func TestCostEstimateUsesThePricesAndFlags(t *testing.T) {
-	table, err := runWeir("cost", "prices")
+	table, err := runWeir("cost", "prices", "cny")
 	require.NoError(t, err)
 	table = strings.NewReplacer("CNY", "USD", "cross-zone-per-gib: 0.134", "cross-zone-per-gib: 0.03").Replace(table)
 	path := filepath.Join(t.TempDir(), "prices.yaml")
@@ -81,7 +81,7 @@ func TestCostEstimateKeepsKafkaOnItsCheapestMachine(t *testing.T) {
 
 func TestCostEstimateRefusesBadFlags(t *testing.T) {
 	for _, flag := range []string{
-		"--machine=m6in.large", "--size=tiny", "--size=",
+		"--machine=m6in.huge", "--size=tiny", "--size=",
 		"--retention=unlimited", "--retention=4000d", "--controllers=0", "--controller-capacity=60", "--zones=0",
 		"--volume-size=20", "--scale-target=NaN", "--scale-lead=-1s", "--scale-cooldown=25h", "--wal=s3",
 		"--wal-linger=0s", "--upload-age=0s", "--upload-size=64", "--cold-reads=2", "--kafka-controllers=-1",
@@ -109,7 +109,7 @@ func requireMetersTraffic(t *testing.T, n *node.Node, httpAddr, clusterAddr stri
 		meter.Add(time.Second, s.sample())
 		return err
 	}))
-	r := newMeterReport(meter.Result(), costfile.DefaultPrices(), cost.DefaultKafka())
+	r := newMeterReport(meter.Result(), costfile.CNYPrices(), cost.DefaultKafka())
 	require.Empty(t, r.Missing)
 	require.Equal(t, "orders", r.Topics[0].Name)
 	require.InEpsilon(t, 100_000*3600, r.Topics[0].InGiB*cost.GiB, 0.01)
@@ -119,10 +119,10 @@ func TestCostOfAStandaloneServer(t *testing.T) {
 	n, addr := startMeteredNode(t, func(*node.Config) {})
 	r := runCostJSON[meterReport](t, "--http", addr, "--duration", "100ms")
 	require.Equal(t, n.ClusterID(), r.Cluster)
-	require.InDeltaSlice(t, []float64{0.88313, 6 * 0.88313, 2.0 * clitest.RingBytes / cost.GiB},
+	require.InDeltaSlice(t, []float64{0.126, 6 * 0.0336, 2.0 * clitest.RingBytes / cost.GiB},
 		[]float64{r.Weir.OnDemand, r.Kafka.OnDemand, r.Usage.VolumeGiBHours}, 1e-6)
 	require.Equal(t, 1, r.Headline.Replicas)
-	require.InDelta(t, r.Weir.OnDemand, r.Headline.Kafka.Bill.Total, 1e-6, "one idle server stands for one Kafka broker")
+	require.InDelta(t, 0.0336, r.Headline.Kafka.Bill.Total, 1e-6, "one idle server stands for one Kafka broker")
 	require.Len(t, r.Topics, 1)
 	require.Equal(t, cost.Unallocated, r.Topics[0].Name)
 	requireMetersTraffic(t, n, addr, "")
@@ -133,12 +133,13 @@ func TestCostOfACluster(t *testing.T) {
 	require.NoError(t, err)
 	n, httpAddr := startMeteredNode(t, func(c *node.Config) {
 		c.ClusterListen, c.Form, c.FormWait, c.Spot = clusterAddr, true, time.Millisecond, true
+		c.Prices = pricesOn(t, "t4g.small")
 	})
 	for _, target := range []string{"--cluster=" + clusterAddr, "--http=" + httpAddr} {
 		r := runCostJSON[meterReport](t, target, "--duration", "100ms")
 		require.Equal(t, n.ClusterID(), r.Cluster)
 		require.Empty(t, r.Missing)
-		require.InDeltaSlice(t, []float64{0, 0.2067}, []float64{r.Weir.OnDemand, r.Weir.Spot}, 1e-6)
+		require.InDeltaSlice(t, []float64{0, 0.00672}, []float64{r.Weir.OnDemand, r.Weir.Spot}, 1e-6)
 	}
 	notWeir := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		panic(http.ErrAbortHandler)
@@ -153,7 +154,7 @@ func TestCostOfAControllerOnlyNode(t *testing.T) {
 	startMeteredNode(t, func(c *node.Config) {
 		c.ClusterListen, c.Form, c.FormWait, c.Roles = clusterAddr, true, time.Millisecond, rpc.RoleController
 	})
-	r := runCostJSON[meterReport](t, "--cluster", clusterAddr, "--duration", "100ms")
+	r := runCostJSON[meterReport](t, "--cluster", clusterAddr, "--duration", "100ms", "--prices", "cny")
 	require.InDeltaSlice(t, []float64{0.11039, 3 * (0.88313 + 0.11039)},
 		[]float64{r.Weir.OnDemand, r.Baselines.Tiered.Bill.OnDemand}, 1e-6)
 }
@@ -189,7 +190,57 @@ func (m *manyTopics) sample() cost.Sample {
 
 func TestCostListsTheTopTopicsAndSumsTheRest(t *testing.T) {
 	m := measureUsage(t.Context(), &manyTopics{}, time.Millisecond)
-	text := newMeterReport(m, costfile.DefaultPrices(), cost.DefaultKafka()).text(2)
-	require.Regexp(t, `\nt9999 .*\nt9998 .*\n\(9998 more\) +9998 .* 1\.7656 .*\n\(total\) +10000 .* 1\.7663 `, text)
+	text := newMeterReport(m, costfile.CNYPrices(), cost.DefaultKafka()).text(2)
+	require.Regexp(t, `\nt9999 .*\nt9998 .*\n\(9998 more\) +9998 .* 1\.7656\n\(total\) +10000 .* 1\.7663\n`, text)
 	require.Contains(t, text, "the bill is incomplete:\n- node 7 gave no reading (down)")
+}
+
+func pricesOn(t *testing.T, machine string) *cost.Prices {
+	prices, err := costfile.USDPrices().OnNamed(machine)
+	require.NoError(t, err)
+	return &prices
+}
+
+func TestCostTakesTheServersPricesUnlessFlagsReplaceThem(t *testing.T) {
+	own := pricesOn(t, "t4g.small")
+	own.Currency = "EUR"
+	unlisted := own.On(cost.Machine{Name: "ours"})
+	for _, c := range []struct {
+		file, machine string
+		servers       []*cost.Prices
+		want, caveat  string
+	}{
+		{"", "", []*cost.Prices{nil}, "USD r6i.large", "^$"},
+		{"", "", []*cost.Prices{nil, own, own}, "EUR t4g.small", "^$"},
+		{"", "m6in.large", []*cost.Prices{own}, "EUR m6in.large", "^$"},
+		{"usd", "", []*cost.Prices{own}, "USD t4g.small", "^$"},
+		{"cny", "", []*cost.Prices{own}, "CNY ", "^$"},
+		{"usd", "", []*cost.Prices{&unlisted}, "USD r6i.large", "lacks the servers' machine, ours"},
+		{"", "", []*cost.Prices{own, pricesOn(t, "m6in.large")}, "EUR t4g.small", `nodes \[1\] have another`},
+	} {
+		var sample cost.Sample
+		for id, prices := range c.servers {
+			sample.Nodes = append(sample.Nodes, cost.NodeSample{Node: int32(id), Reading: &cost.Reading{Prices: prices}})
+		}
+		table, err := costfile.LoadPrices(c.file)
+		require.NoError(t, err)
+		flags := meterFlags{pricingFlags: pricingFlags{file: c.file, machine: c.machine}}
+		got, caveats, err := flags.choosePrices(table, sample)
+		require.NoError(t, err)
+		require.Equal(t, c.want, got.Currency+" "+got.Machine)
+		require.Regexp(t, c.caveat, strings.Join(caveats, "\n"))
+	}
+}
+
+func TestCostShowsOnePriceForKafkaUnlessAskedForMore(t *testing.T) {
+	r := runCostJSON[estimateReport](t, "estimate", referenceWorkloadFile)
+	h := r.Headline
+	totals := fmt.Sprintf(`\ntotal +%.3f +%.3f +%.3f\n`, h.Weir, h.Kafka.Bill.Total, h.MSK.Bill.Total)
+	for flag, wantsMore := range map[string]bool{"--spot": false, "--baselines": true, "--kafka-controllers=3": true} {
+		out, err := runWeir("cost", "estimate", referenceWorkloadFile, flag)
+		require.NoError(t, err)
+		require.Regexp(t, totals, out)
+		require.Equal(t, wantsMore, strings.Contains(out, fmt.Sprintf("%.3f", r.Kafka.Total)), flag)
+		require.Equal(t, wantsMore, strings.Contains(out, "published method"), flag)
+	}
 }

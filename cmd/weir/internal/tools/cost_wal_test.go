@@ -9,7 +9,7 @@ import (
 )
 
 func TestCostEstimateBillsTheChosenCommitPolicy(t *testing.T) {
-	args := []string{"estimate", referenceWorkloadFile, "--wal=object"}
+	args := []string{"estimate", referenceWorkloadFile, "--wal=object", "--prices=cny"}
 	adaptive := runCostJSON[estimateReport](t, args...)
 	immediate := runCostJSON[estimateReport](t, append(args, "--wal-commit=immediate")...)
 	amounts := map[string]float64{}

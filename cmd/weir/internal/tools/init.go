@@ -189,6 +189,10 @@ func startText(r clusterinit.Result) string {
 			"with its disk. For failover, set wal: object in each " + clusterinit.ConfigFile + ".\n"
 	}
 	text += zonalText(r) + sizeText(r)
+	if r.Machine != "" {
+		text += fmt.Sprintf("weir cost prices each node as one %s; that is the key machine in each %s.\n",
+			r.Machine, clusterinit.ConfigFile)
+	}
 	if r.MayBeSelfHosted {
 		text += "Each broker makes about 10 PUTs a second for its WAL, to limit request fees. If this store has none, set\n" +
 			"wal-budget: none in each " + clusterinit.ConfigFile + ", and a busy broker acknowledges up to 100 ms sooner.\n"

@@ -18,6 +18,8 @@ func (o *initFlags) sizeFlags(f *pflag.FlagSet) {
 		"small, medium or large: sets the memory, the WAL's budget and the producers' batches")
 	f.StringVar(&o.resize, "resize", "", "change the files of the cluster in --dir to this `SIZE`, for a rolling restart")
 	f.Var(&o.retention, "retention", "how long to keep records, such as 12h or 7d")
+	f.StringVar(&o.Prices, "prices", "", "price table `FILE`, or usd or cny, for weir cost and the console (default: usd)")
+	f.StringVar(&o.Machine, "machine", "", "`NAME` of the nodes' machine in the price table (default: that of --size)")
 }
 
 // checkSizeFlags also completes the options from those flags.
@@ -30,6 +32,9 @@ func (o *initFlags) checkSizeFlags(f *pflag.FlagSet, hosts []string) error {
 	}
 	if (o.add || o.renew) && (o.Size != "" || o.Retention != "") {
 		return errors.New("--size and --retention apply only to a new cluster; use --resize, or weir config alter")
+	}
+	if (o.add || o.renew) && (o.Prices != "" || o.Machine != "") {
+		return errors.New("--prices and --machine apply only to a new cluster; set them in each " + clusterinit.ConfigFile)
 	}
 	if !f.Changed("resize") {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/cost/costfile"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/reference"
 	"github.com/weirmq/weir/cmd/weir/internal/reference/page"
@@ -213,7 +214,14 @@ func (f *referenceFlags) options(stderr io.Writer) (reference.Options, error) {
 			_, _ = fmt.Fprintln(stderr, "reading every record back and checking the history")
 		}
 	}
-	if o.Prices, err = loadPrices(f.prices, f.machine); err != nil {
+	o.Prices = costfile.CNYPrices() // those of the published day
+	if f.prices != "" {
+		o.Prices, err = costfile.LoadPrices(f.prices)
+	}
+	if err == nil {
+		o.Prices, err = costfile.OnMachine(o.Prices, f.machine)
+	}
+	if err != nil {
 		return o, err
 	}
 	if f.machine == "" {

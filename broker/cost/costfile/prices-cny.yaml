@@ -1,4 +1,4 @@
-# The default price table. Copy it, enter your own prices, and pass the copy with --prices.
+# The price table of the reference day, in yuan. Select it with --prices cny, or copy it and enter your own prices.
 # Broker, volume and storage prices are those of AutoMQ's 2023 cost report.
 name: AWS cn-northwest-1, r6i.large, gp3, S3 Standard, 2023-10-31
 note: The prices of controller-only nodes (an eighth of a broker), requests, cross-zone traffic and MSK are unverified assumptions.
