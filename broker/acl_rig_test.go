@@ -19,6 +19,12 @@ import (
 // aclCluster has a broker for each setting. Any user can log in on their second listener.
 func aclCluster(t *testing.T, settings ...broker.Authorization) *cluster {
 	r := newCluster(t, 0)
+	r.addAuthorizing(settings...)
+	return r
+}
+
+// addAuthorizing starts a broker for each of the settings.
+func (r *cluster) addAuthorizing(settings ...broker.Authorization) {
 	for _, authorization := range settings {
 		m := r.Add()
 		m.Configure = func(h host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
@@ -32,7 +38,6 @@ func aclCluster(t *testing.T, settings ...broker.Authorization) *cluster {
 		r.Start(m)
 		r.AwaitServing(m)
 	}
-	return r
 }
 
 func (c *wire) as(user string) *wire {

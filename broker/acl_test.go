@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/testrig"
+	"github.com/weirmq/weir/sim"
 )
 
 const topicDenied, groupDenied, clusterDenied, transactionalIDDenied = 29, 30, 31, 53
@@ -239,4 +241,20 @@ func TestLeaderHintsUseTheClientsListenerAndNeedAuthorization(t *testing.T) {
 		assert.EqualValues(t, 9094, ask[*kmsg.ProduceResponse](alice, req).Brokers[0].Port)
 		assert.EqualValues(t, 9092, ask[*kmsg.ProduceResponse](admin, req).Brokers[0].Port)
 	})
+}
+
+func TestTheLogTellsAProducerWithoutRightsToGetWrite(t *testing.T) {
+	denial := map[string]string{}
+	hooks := sim.Hooks{OnLog: func(_ string, r slog.Record) {
+		if r.Message != "authorization denied" {
+			return
+		}
+		for a := range r.Attrs {
+			denial[a.Key] = a.Value.String()
+		}
+	}}
+	r := &cluster{Cluster: testrig.NewClusterWith(t, 0, testrig.Options{World: sim.Config{Hooks: hooks}})}
+	r.addAuthorizing(testrig.Enforcing)
+	r.do(r.Broker(1), func(admin *wire) { ask[kmsg.Response](admin.as("alice"), &kmsg.InitProducerIDRequest{}) })
+	assert.Subset(t, denial, map[string]string{"operation": "Write", "resource": "Topic:(any)"})
 }
