@@ -19,7 +19,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 		"retention-bytes help help-all"},
 	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
 		"gossip-listen gossip-advertise max-feature-level bootstrap-brokers"},
-	{"Zones and prices", "zone-* kubernetes-node prices"},
+	{"Zones and prices", "zone-* kubernetes-node prices machine"},
 	{"Listeners and other protocols", "listener listener-name *-listen amqp-* mqtt-*"},
 	{"Client security", "tls-* sasl-* access-key-file encrypted-at-rest acls acl-*"},
 	{"Cluster and HTTP security", "cluster-tls-* gossip-key* http-*"},
