@@ -145,7 +145,8 @@ func (r *undeleterRun) commitOffset(a *actor, sc *host.Scope) {
 	if !a.coordinated && !a.findCoordinator(sc) {
 		return
 	}
-	code, err := a.sendCommit(sc, &check.Op{Partition: check.Partition{Topic: r.topic}, Group: undeleteGroup, Offset: r.rounds})
+	commit := &check.Op{Partition: check.Partition{Topic: r.topic}, Group: undeleteGroup, Offset: r.rounds}
+	code, err := a.sendCommit(sc, commit)
 	if err == nil && code == 0 {
 		r.commits = slices.DeleteFunc(r.commits, func(offset int64) bool { return offset == r.acked })
 		r.acked = r.rounds

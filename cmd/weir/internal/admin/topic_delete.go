@@ -89,7 +89,8 @@ func (d topicDeleter) printWayBack(ctx context.Context, r kadm.DeleteTopicRespon
 	if len(kept.Rows) > 1 {
 		command += " --id=" + kept.Rows[i].ID
 	}
-	_, _ = fmt.Fprintf(d.out, "  its data stays until %s; to bring it back: %s\n", formatMillis(kept.Rows[i].Purge), command)
+	until := formatMillis(kept.Rows[i].Purge)
+	_, _ = fmt.Fprintf(d.out, "  its data stays until %s; to bring it back: %s\n", until, command)
 }
 
 func (d topicDeleter) purgeByName(ctx context.Context, r kadm.DeleteTopicResponse) error {
