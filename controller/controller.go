@@ -72,8 +72,9 @@ type Controller struct {
 	changeAt    uint64 // the tick at which a change of membership was proposed that has not come back; 0 = none
 	ticking     bool
 	snapshotNow bool
-	reports     []report // of snapshots that could not even be sent
-	warned      int64    // how much of the room for metadata was used when people were told, in eighths
+	reports     []report  // of snapshots that could not even be sent
+	warned      int64     // how much of the room for metadata was used when people were told, in eighths
+	purgedAt    host.Time // the time of the last measurement that purged the deleted topics
 	session
 
 	leaderHeardAt uint64 // the tick of the leader's last message

@@ -27,10 +27,11 @@ func roomIn(capacity int64, cfg *Config, level metadata.Level) int64 {
 	return most
 }
 
-// Of the room there is, in eighths: from where on people are warned, no topic or partition is created,
-// and no object is committed.
+// Of the room there is, in eighths: from where on people are warned, deleted topics are purged, no topic or partition
+// is created, and no object is committed.
 const (
 	warnEighths   = 4
+	purgeEighths  = 5
 	topicEighths  = 6
 	objectEighths = 7
 )
@@ -48,8 +49,11 @@ func addsOf(cmd *metadatapb.Command) adds {
 	switch b := cmd.GetBody().(type) {
 	case *metadatapb.Command_AlterEntities:
 		for _, e := range b.AlterEntities.GetEntities() {
-			// Removals are always admitted, and so are cluster settings: they are small, and retention frees room.
-			if len(e.GetConfigs()) > 0 && e.GetKind() != metadatapb.EntityKind_ENTITY_KIND_CLUSTER {
+			// Removals are always admitted, and so are cluster settings: they are small, and retention frees room. The holds
+			// of backups are small too, and a cluster in trouble needs its backups most.
+			small := e.GetKind() == metadatapb.EntityKind_ENTITY_KIND_CLUSTER ||
+				e.GetKind() == metadatapb.EntityKind_ENTITY_KIND_BACKUP
+			if len(e.GetConfigs()) > 0 && !small {
 				return addsTopic
 			}
 		}
@@ -93,6 +97,21 @@ func (c *Controller) weigh() {
 		c.h.Log().Warn("metadata log is filling up; "+c.remedy(), "bytes", now.used, "room", now.most)
 	}
 	c.warned = now.eighths()
+}
+
+// purgeDeletedTopics runs once for each measurement that finds room short. A day of deleted topics would otherwise keep
+// a cluster from creating any.
+func (c *Controller) purgeDeletedTopics() {
+	if !c.leads.Load() || c.size.at == c.purgedAt || c.measuredRoom().eighths() < purgeEighths {
+		return
+	}
+	c.purgedAt = c.size.at
+	for _, t := range c.state.KeptTopics() {
+		c.h.Log().Warn("purging a deleted topic early, because the metadata log is filling up", "topic", t.Name)
+		cmd := metadata.NewCommand(&metadatapb.PurgeTopic{Id: t.ID[:], Undeletes: t.Undeletes})
+		cmd.WallMs = c.h.Wall().UnixMilli()
+		c.proposeOrFail(c.newProposal(metadata.EncodeCommand(cmd), 0))
+	}
 }
 
 // remedy tells an operator how to make room.

@@ -36,7 +36,7 @@ func (e *sizeEstimate) bytes() int64 { return e.measured + e.grown }
 func (e *sizeEstimate) note(index uint64, cmd *metadatapb.Command, size, ranges int) {
 	more := int64(2*size + max(ranges, 0)*rangeBytes)
 	switch cmd.GetBody().(type) {
-	case *metadatapb.Command_DeleteTopic, *metadatapb.Command_RaiseLevel:
+	case *metadatapb.Command_DeleteTopic, *metadatapb.Command_PurgeTopic, *metadatapb.Command_RaiseLevel:
 		e.shrunkAt = index
 	case *metadatapb.Command_Forget, *metadatapb.Command_TrimStream, *metadatapb.Command_TrimStreams:
 		more = 0

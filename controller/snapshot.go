@@ -189,6 +189,7 @@ func (c *Controller) tendSnapshots(sc *host.Scope) error {
 		return err
 	}
 	c.weigh()
+	c.purgeDeletedTopics()
 	c.releaseHeld()
 	if s.job != nil || c.applied == 0 {
 		return nil

@@ -77,7 +77,11 @@ func TestDeletingATopicFreesAFullStore(t *testing.T) {
 				require.NoError(t, r.boot())
 			}
 			r.client(func(c *client) error {
-				return errors.Join(c.deleteTopic("big"), c.h.Sleep(c.sc, 30*time.Second), keep(c))
+				err := c.deleteTopic("big")
+				if tc.objectWAL && tc.restart { // no upload is pending, so the store is not found full until more is written
+					err = errors.Join(err, c.createTopic("more", 1), c.writeUntilPurged("more"))
+				}
+				return errors.Join(err, c.h.Sleep(c.sc, 30*time.Second), keep(c))
 			})
 			require.Greater(t, free(), int64(capacity*3/4))
 			for offset := range kept {

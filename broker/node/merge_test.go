@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -63,7 +64,7 @@ func (r *mergeRig) upload(batches, keptBytes, doomedBytes int) {
 }
 
 func (r *mergeRig) deleteDoomed() {
-	r.client(func(c *client) error { return c.deleteTopic(doomedTopic) })
+	r.client(func(c *client) error { return cmp.Or(c.deleteTopic(doomedTopic), c.purgeTopic(doomedTopic)) })
 }
 
 func (r *mergeRig) trim(offset int) {

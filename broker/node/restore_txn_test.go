@@ -78,16 +78,20 @@ func (r *rig) produceAs(o batch.Options, transactionalID *string, version int16,
 	})
 }
 
+func (w *transactor) enroll() int16 {
+	return w.ask(&kmsg.AddPartitionsToTxnRequest{
+		Version: 3, TransactionalID: w.name, ProducerID: w.ProducerID, ProducerEpoch: w.ProducerEpoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: testTopic, Partitions: []int32{0}}},
+	}, func(resp kmsg.Response) int16 {
+		return resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
+	})
+}
+
 func (w *transactor) write(value string) (code int16) {
 	version := int16(12)
 	if !w.bump {
 		version = 9
-		code = w.ask(&kmsg.AddPartitionsToTxnRequest{
-			Version: 3, TransactionalID: w.name, ProducerID: w.ProducerID, ProducerEpoch: w.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: testTopic, Partitions: []int32{0}}},
-		}, func(resp kmsg.Response) int16 {
-			return resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
-		})
+		code = w.enroll()
 	}
 	if code == 0 {
 		code = w.produceAs(w.Options, &w.name, version, value)

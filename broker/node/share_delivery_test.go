@@ -378,6 +378,9 @@ func TestShareStateOfADeletedTopicIsDropped(t *testing.T) {
 	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.deleteTopic(testTopic) }))
 	require.EqualValues(t, 100, a.try(nil).Topics[0].Partitions[0].ErrorCode)
 	r.pass(3 * time.Minute)
+	require.False(t, emptied(), "the topic may be undeleted")
+	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.purgeTopic(testTopic) }))
+	r.pass(3 * time.Minute)
 	require.True(t, emptied())
 	r.requireConsistent()
 }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,19 @@ import (
 func (c *client) purgeTopic(name string) error {
 	_, err := askManager[[]manage.DeletedTopic](c, manage.Request{Op: manage.PurgeTopic, Name: name})
 	return err
+}
+
+// writeUntilPurged writes to a topic until no deleted topic is kept.
+func (c *client) writeUntilPurged(topic string) error {
+	for {
+		kept, err := askManager[manage.Page[manage.DeletedTopic]](c, manage.Request{Op: manage.ListDeletedTopics})
+		if err != nil || len(kept.Rows) == 0 {
+			return err
+		}
+		if _, err := c.do(produceRequest(topic, 0, strings.Repeat("x", 1<<14))); err != nil {
+			return err
+		}
+	}
 }
 
 func (r *rig) deleteTestTopic() {
@@ -71,6 +85,44 @@ func TestATransactionEndsInATopicThatWasDeletedMeanwhile(t *testing.T) {
 	aborter.commit("next")
 	r.elapse(time.Second)
 	require.Equal(t, []string{"committed", "next"}, r.committedValues())
+}
+
+func TestAKeptMarkerEndsNoLaterTransaction(t *testing.T) {
+	r := startWithTopic(t, func(*node.Config) {})
+	r.appendValues("plain")
+	w := r.newTransactor("producer", false)
+	require.Zero(t, w.enroll())
+	r.deleteTestTopic()
+	require.Zero(t, w.end(false))
+	r.elapse(10 * time.Second)
+	require.NoError(t, r.undeleteTestTopic())
+
+	require.Zero(t, w.write("later"))
+	r.m.Kill()
+	require.NoError(t, r.boot())
+	r.elapse(time.Second)
+	require.Zero(t, w.end(true))
+	r.elapse(time.Second)
+	require.Equal(t, []string{"plain", "later"}, r.committedValues())
+}
+
+func TestABackupKeepsTheOutcomeOfATransactionInADeletedTopic(t *testing.T) {
+	for _, bump := range []bool{false, true} {
+		r := startWithTopic(t, func(*node.Config) {})
+		committer, aborter := r.newTransactor("commits", bump), r.newTransactor("aborts", bump)
+		require.Zero(t, committer.write("committed"))
+		require.Zero(t, aborter.write("aborted"))
+		require.Zero(t, r.newTransactor("stays open", bump).write("undecided"))
+		r.deleteTestTopic()
+		require.Zero(t, committer.end(true))
+		require.Zero(t, aborter.end(false))
+		r.elapse(10 * time.Second)
+		r.mustBackUp()
+
+		require.Empty(t, r.restoreBackup().Transactions.Partial)
+		require.NoError(t, r.undeleteTestTopic())
+		require.Equal(t, []string{"committed"}, r.committedValues())
+	}
 }
 
 func TestADeletedTopicIsPurgedAfterItsRetention(t *testing.T) {

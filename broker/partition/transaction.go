@@ -138,7 +138,8 @@ func (p *producer) nextOrdinal() int64 { return max(p.marker+1, 1) }
 type OpenTransaction struct {
 	// Abort would end it. It has the lowest ordinal that the transaction can have, so it never ends a later one.
 	Abort   Marker
-	InDoubt bool // offsets were lost while it was open
+	InDoubt bool  // offsets were lost while it was open
+	First   int64 // the offset of its first record, on a record partition
 }
 
 // OpenTransactions lists the open transactions, the one that was written to last first.
@@ -146,7 +147,7 @@ func (s *State) OpenTransactions() (list []OpenTransaction) {
 	for p := s.producers.newest; p != nil && len(list) < len(s.producers.open); p = p.older {
 		if p.txnFirst != noOffset {
 			abort := Marker{ProducerID: p.id, ProducerEpoch: p.epoch, CoordinatorEpoch: p.coordinator, Ordinal: p.nextOrdinal()}
-			list = append(list, OpenTransaction{abort, p.inDoubt})
+			list = append(list, OpenTransaction{abort, p.inDoubt, p.txnFirst})
 		}
 	}
 	return list

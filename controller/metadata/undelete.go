@@ -124,12 +124,35 @@ func (s *State) undeleteTopic(c *metadatapb.UndeleteTopic) *metadatapb.Result {
 	if refused := checkPartitionLimit(s, c.GetLimit(), len(t.streams)); refused != nil {
 		return refused
 	}
+	markers, bounded := s.boundMarkers(t)
+	if !bounded {
+		return refuse(metadatapb.Refusal_REFUSAL_UNCONFIRMED, "a WAL of topic %s is being recovered; try again", t.name)
+	}
 	s.unindexTopic(t)
 	t.deleting = false
-	t.retained = &metadatapb.Retained{Undeletes: c.GetUndeletes() + 1, Markers: t.retained.GetMarkers()}
+	t.retained = &metadatapb.Retained{Undeletes: c.GetUndeletes() + 1, Markers: markers}
 	s.indexTopic(t)
 	s.reopenTopic(t)
 	return t.answer()
+}
+
+// boundMarkers returns the kept markers of t with their ends set, so that none ends a transaction that begins after the
+// undeletion. It reports false while such an end is unknown.
+func (s *State) boundMarkers(t *topic) (markers []*metadatapb.KeptMarker, _ bool) {
+	for _, m := range t.retained.GetMarkers() {
+		if m.GetEnd() == 0 {
+			st := s.streams.get(t.streams[m.GetPartition()])
+			if st.last().end == Open {
+				return nil, false
+			}
+			m = proto.CloneOf(m)
+			m.End = st.nextStart()
+		}
+		if m.GetEnd() > 0 { // an empty partition has no transaction to end
+			markers = append(markers, m)
+		}
+	}
+	return markers, true
 }
 
 // reopenTopic gives the closed partitions of t leaders. If no broker can take them, they wait for OpenRange. A range

@@ -90,4 +90,5 @@ func TestAKeptMarkerIsStoredOnceWithItsLatestCoordinator(t *testing.T) {
 	markers := w.s.KeptMarkers(id(10), 0)
 	require.Len(t, markers, 1)
 	require.EqualValues(t, 3, markers[0].GetCoordinatorEpoch())
+	require.EqualValues(t, 5, markers[0].GetEnd())
 }

@@ -16,7 +16,9 @@ func (w *world) checkImpaired() {
 	for _, id := range w.s.StreamIDs() {
 		p, _ := w.s.PartitionOf(id)
 		st, _ := w.s.Outline(id)
-		if !p.Owned || p.Deleting || slices.ContainsFunc(st.Holes, func(h Hole) bool { return !h.Accepted }) {
+		t, _ := w.s.StoredTopic(p.Topic)
+		awaitsOwner := (!p.Owned || p.Deleting) && (!t.Deleted || p.End == Open)
+		if awaitsOwner || slices.ContainsFunc(st.Holes, func(h Hole) bool { return !h.Accepted }) {
 			require.Contains(w.t, impaired, id)
 		}
 	}

@@ -35,6 +35,9 @@ func (s *Store) explain(sc *host.Scope, l *later, op objectstore.Op, key string,
 		return fmt.Errorf("%s %s in %s: %w", op, key, s.Name(), answer)
 	}
 	err = fmt.Errorf("%s %s in %s: %w", op, key, s.Name(), describe(resp, err))
+	if isFull(resp) { // Ceph's status is that of a denial
+		return fmt.Errorf("%w: %w", err, host.ErrNoSpace)
+	}
 	if expired := strings.HasPrefix(resp.Code, "ExpiredToken"); expired || denied(resp) {
 		if cause := s.credentials.diagnose(expired); cause != "" {
 			return objectstore.Denied(fmt.Errorf("%w; %s", err, cause))
@@ -56,6 +59,12 @@ func (s *Store) explain(sc *host.Scope, l *later, op objectstore.Op, key string,
 		return objectstore.Denied(fmt.Errorf("%w; %s", err, advice))
 	}
 	return objectstore.Terminal(fmt.Errorf("%w; %s", err, advice))
+}
+
+// isFull reports whether the server's disks are full, or the bucket has reached its quota.
+func isFull(resp minio.ErrorResponse) bool {
+	return resp.StatusCode == http.StatusInsufficientStorage || resp.Code == "QuotaExceeded" ||
+		resp.Code == "XMinioAdminBucketQuotaExceeded"
 }
 
 // denied tells whether who asked was refused, which passes when keys are rotated or a policy is corrected.

@@ -86,9 +86,28 @@ func KeptMarker(index int32, m partition.Marker) *metadatapb.KeptMarker {
 	}
 }
 
+// MarkerOf undoes KeptMarker.
+func MarkerOf(m *metadatapb.KeptMarker) partition.Marker {
+	return partition.Marker{
+		ProducerID: m.GetProducerId(), ProducerEpoch: int16(m.GetProducerEpoch()), Commit: m.GetCommit(),
+		CoordinatorEpoch: m.GetCoordinatorEpoch(), Ordinal: m.GetOrdinal(),
+	}
+}
+
+// MissedMarker returns the one among a partition's kept markers that ends t. The markers stay in the metadata, so it
+// leaves out those that the partition has had, and those from before the undeletion that t follows.
+func MissedMarker(t OpenTransaction, kept []*metadatapb.KeptMarker) (_ partition.Marker, found bool) {
+	for _, m := range kept {
+		beganBefore := m.GetEnd() == 0 || t.First < m.GetEnd()
+		if m.GetProducerId() == t.Abort.ProducerID && m.GetOrdinal() >= t.Abort.Ordinal && beganBefore {
+			return MarkerOf(m), true
+		}
+	}
+	return partition.Marker{}, false
+}
+
 // writeKeptMarkers ends the transactions that were decided while the topic was deleted. It runs before the partition
-// takes requests, or the producer's next marker would end those transactions too. The markers stay in the metadata,
-// and a partition that has them already takes them for duplicates.
+// takes requests, or the producer's next marker would end those transactions too.
 func (p *Partition) writeKeptMarkers(sc *host.Scope) error {
 	open := p.OpenTransactions()
 	if len(open) == 0 {
@@ -96,16 +115,14 @@ func (p *Partition) writeKeptMarkers(sc *host.Scope) error {
 	}
 	var kept []*metadatapb.KeptMarker
 	p.ps.meta.Read(func(s *metadata.State) { kept = s.KeptMarkers(p.topic, p.Index) })
-	for _, m := range kept {
-		if !slices.ContainsFunc(open, func(t OpenTransaction) bool { return t.Abort.ProducerID == m.GetProducerId() }) {
+	for _, t := range open {
+		m, found := MissedMarker(t, kept)
+		if !found {
 			continue
 		}
 		probe.Hit(probe.BrokerKeptMarker)
 		p.mu.Lock()
-		data, err := p.log.MarkerBatch(partition.Marker{
-			ProducerID: m.GetProducerId(), ProducerEpoch: int16(m.GetProducerEpoch()), Commit: m.GetCommit(),
-			CoordinatorEpoch: m.GetCoordinatorEpoch(), Ordinal: m.GetOrdinal(),
-		}, p.ps.h.Wall().UnixMilli())
+		data, err := p.log.MarkerBatch(m, p.ps.h.Wall().UnixMilli())
 		p.mu.Unlock()
 		if err != nil {
 			return err

@@ -4409,6 +4409,7 @@ type KeptMarker struct {
 	Commit           bool                   `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`
 	CoordinatorEpoch int32                  `protobuf:"varint,5,opt,name=coordinator_epoch,json=coordinatorEpoch,proto3" json:"coordinator_epoch,omitempty"`
 	Ordinal          int64                  `protobuf:"varint,6,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
+	End              int64                  `protobuf:"varint,7,opt,name=end,proto3" json:"end,omitempty"` // where the partition ended at the next undeletion; 0 until then
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4481,6 +4482,13 @@ func (x *KeptMarker) GetCoordinatorEpoch() int32 {
 func (x *KeptMarker) GetOrdinal() int64 {
 	if x != nil {
 		return x.Ordinal
+	}
+	return 0
+}
+
+func (x *KeptMarker) GetEnd() int64 {
+	if x != nil {
+		return x.End
 	}
 	return 0
 }
@@ -9752,7 +9760,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\tundeletes\x18\x02 \x01(\rR\tundeletes\"U\n" +
 	"\vKeepMarkers\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x126\n" +
-	"\amarkers\x18\x02 \x03(\v2\x1c.weir.metadata.v1.KeptMarkerR\amarkers\"\xd1\x01\n" +
+	"\amarkers\x18\x02 \x03(\v2\x1c.weir.metadata.v1.KeptMarkerR\amarkers\"\xe3\x01\n" +
 	"\n" +
 	"KeptMarker\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x1f\n" +
@@ -9761,7 +9769,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x0eproducer_epoch\x18\x03 \x01(\x05R\rproducerEpoch\x12\x16\n" +
 	"\x06commit\x18\x04 \x01(\bR\x06commit\x12+\n" +
 	"\x11coordinator_epoch\x18\x05 \x01(\x05R\x10coordinatorEpoch\x12\x18\n" +
-	"\aordinal\x18\x06 \x01(\x03R\aordinal\"\xad\x01\n" +
+	"\aordinal\x18\x06 \x01(\x03R\aordinal\x12\x10\n" +
+	"\x03end\x18\a \x01(\x03R\x03end\"\xad\x01\n" +
 	"\bRetained\x12\x12\n" +
 	"\x04keep\x18\x01 \x01(\bR\x04keep\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x1d\n" +

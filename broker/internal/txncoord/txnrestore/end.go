@@ -68,21 +68,21 @@ func (e *ender) findCuts() (cuts []restore.Cut) {
 
 // listLogs returns the streams that take part in transactions.
 func listLogs(s *metadata.State) (logs []*streamLog) {
-	for _, t := range s.Topics() {
+	for _, t := range s.StoredTopics() {
 		kind := recordLog
 		switch internal := replica.IsInternal(t.Name, t.ID); {
 		case internal && t.Name == txn.LogTopic:
 			kind = transactionLog
 		case internal && t.Name == replica.OffsetsTopic:
 			kind = offsetsLog
-		case internal || t.Deleting:
+		case internal || t.Deleting && !t.Keep:
 			continue
 		}
 		for _, id := range t.Streams {
 			p, _ := s.PartitionOf(id)
 			l := &streamLog{
 				kind: kind, stream: stream.ID(id), epoch: p.LeaderEpoch, start: p.LogStart, end: p.End,
-				gaps: replica.GapsOf(s, id),
+				gaps: replica.GapsOf(s, id), kept: s.KeptMarkers(t.ID, p.Partition),
 			}
 			l.participant = participant{
 				id: txn.Partition{Topic: t.ID, Index: p.Partition}, name: fmt.Sprintf("%s-%d", t.Name, p.Partition),
@@ -141,6 +141,9 @@ func (e *ender) load(sc *host.Scope) error {
 				e.history.addEntry(entry)
 			}
 		default:
+			if e.Consistent || !l.truncated {
+				l.takeKeptMarkers()
+			}
 			e.history.addParticipant(&l.participant, l.markers, l.open)
 		}
 	}
@@ -164,6 +167,7 @@ func (e *ender) findMarkers(sc *host.Scope) error {
 		for _, m := range markers {
 			e.history.addMarker(e.logs[i].id, m)
 		}
+		e.history.addKeptDecisions(e.logs[i])
 	}
 	return err
 }
@@ -209,7 +213,7 @@ func (e *ender) put(sc *host.Scope, id metadata.ObjectID, tails []stream.Tail) e
 // tail returns what the plan appends to l, as a range of the next leader epoch. It may have no entries.
 func (l *streamLog) tail(p *plan, now txn.Now) (t stream.Tail, err error) {
 	t = stream.Tail{ID: l.stream, Epoch: stream.Epoch(l.epoch + 1), Start: l.end, Timestamp: now.Wall}
-	switch markers := p.markers[l.id]; {
+	switch markers := slices.Concat(l.missed, p.markers[l.id]); {
 	case l.unreadable != nil:
 	case l.kind == transactionLog:
 		l.endEntries(&t, p, now)

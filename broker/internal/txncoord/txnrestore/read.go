@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/objects/restore"
 	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal/stream"
 )
@@ -47,6 +48,8 @@ type streamLog struct {
 	open    []partition.OpenTransaction
 	records *partition.State
 	groups  *group.Store
+	kept    []*metadatapb.KeptMarker
+	missed  []partition.Marker // those of kept that end a transaction
 	// Of a partition of the transaction log.
 	coordinator *txn.Store
 	runs        [][]txn.Entry // its records since the log start offset, cut at gaps

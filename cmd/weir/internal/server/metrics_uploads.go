@@ -11,7 +11,7 @@ var (
 	metricUploadsInFlight  = gauge("uploads_in_flight", "Upload PUTs in progress.")
 	metricPendingAge       = gauge("upload_pending_age_seconds", "Age of the oldest record that is pending upload.")
 	metricUploadErrors     = counter("upload_errors_total", "Upload PUTs that failed after the store's retries.")
-	metricStoreFull        = gauge("upload_store_full", "1 while uploads wait for space in the file store.")
+	metricStoreFull        = gauge("upload_store_full", "1 while uploads wait for space in the object store.")
 	metricBackpressure     = gauge("backpressure_level", "From 0 (appends are not delayed) to 1 (the WAL is full).")
 	metricBackpressureTime = counter("backpressure_seconds_total", "Time that backpressure delayed appends.")
 	metricBandwidthBytes   = counter("bandwidth_bytes_total", "Bytes through the bandwidth limiter, by class.", "class")
