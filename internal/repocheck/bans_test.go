@@ -98,7 +98,7 @@ var exempt = []string{
 	"broker/cost/costfile", "controller/elastic/fleet/awsfleet", "controller/elastic/fleet/kubefleet",
 	"internal/harness/launch", "internal/bench/omb", "fault/mutant/",
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
-	"broker/kafkaops", "broker/console/records", "broker/console/userapi",
+	"broker/kafkaops", "broker/console/records", "broker/console/userapi", "internal/schema", "internal/schema/",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
 	"sim/timeline", "sim/timeline/",
 	"internal/bench/loadgen", "internal/bench/mems3", "internal/bench/rig", "internal/bench/benchtable",
