@@ -112,7 +112,7 @@ func (p *Position) Resolve(
 				listed.Err = errors.Join(errors.New("its offsets are not available"), failure)
 			}
 			if listed.Err != nil {
-				return nil, fmt.Errorf("%s partition %d: %w; see weir topic describe %[1]s", topic, partition, listed.Err)
+				return nil, fmt.Errorf("topic %s partition %d: %w; see weir topic describe %[1]s", topic, partition, listed.Err)
 			}
 			found[i] = listed.Offset
 		}
@@ -136,11 +136,11 @@ func (p *Position) Within(start, end, timed int64) Range {
 // SelectPartitions checks that a topic has the wanted partitions, and returns all of them if none is wanted.
 func SelectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
 	if t.Err != nil {
-		return nil, fmt.Errorf("%s: %w", t.Topic, t.Err)
+		return nil, fmt.Errorf("topic %s: %w", t.Topic, t.Err)
 	}
 	for _, partition := range wanted {
 		if _, ok := t.Partitions[partition]; !ok {
-			return nil, fmt.Errorf("%s has no partition %d; its partitions are 0 to %d", t.Topic, partition,
+			return nil, fmt.Errorf("topic %s has no partition %d; its partitions are 0 to %d", t.Topic, partition,
 				len(t.Partitions)-1)
 		}
 	}

@@ -33,6 +33,7 @@ type consumeOptions struct {
 
 	separator, format string
 	json              bool
+	schemas           decodeOptions
 }
 
 func consumeCommand() *cobra.Command {
@@ -45,7 +46,10 @@ func consumeCommand() *cobra.Command {
 With --group, offsets are committed and the next run resumes from them.
 
 --format takes %k (key), %v (value), %t (topic), %p (partition), %o (offset), %d (timestamp in
-milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
+milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.
+
+With --schema-registry, a key or value that names an Avro, Protobuf or JSON schema is printed as JSON.
+One that cannot be decoded is printed as it is, with the reason on standard error.`,
 		Example: `  weir consume orders -e --from -10 --json
   weir consume orders -p 0 --from 2h -f '%o %k %v\n'`,
 		Args: cobra.ExactArgs(1),
@@ -70,6 +74,7 @@ milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
 	f.StringVarP(&o.separator, "key-separator", "K", "", "print the key and this SEPARATOR before each value")
 	f.StringVarP(&o.format, "format", "f", "", "print each record in this FORMAT")
 	f.BoolVar(&o.json, "json", false, "print each record as a line of JSON")
+	o.schemas.flags(f)
 	cmd.MarkFlagsMutuallyExclusive("latest", "from")
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
 	cmd.MarkFlagsMutuallyExclusive("json", "format", "offsets")
@@ -88,7 +93,11 @@ func consume(ctx context.Context, cmd *cobra.Command, conn *cli.ClientOptions, t
 	if o.latest {
 		o.from = kafkaops.End()
 	}
-	c := consumer{consumeOptions: o, topic: topic, appendRecord: format, out: cmd.OutOrStdout()}
+	decoder, err := o.schemas.open(cmd)
+	if err != nil {
+		return err
+	}
+	c := consumer{consumeOptions: o, topic: topic, decoder: decoder, appendRecord: format, out: cmd.OutOrStdout()}
 	opts := []kgo.Opt{
 		kgo.FetchMaxWait(500 * time.Millisecond), kgo.KeepControlRecords(),
 		kgo.KeepRetryableFetchErrors(), // among them that a partition is offline
@@ -109,7 +118,11 @@ func consume(ctx context.Context, cmd *cobra.Command, conn *cli.ClientOptions, t
 		return err
 	}
 	defer c.client.CloseAllowingRebalance()
-	return c.run(ctx)
+	err = c.run(ctx)
+	if err != nil {
+		return err
+	}
+	return decoder.finish()
 }
 
 // consumer is one run of the consume command.
@@ -118,6 +131,7 @@ type consumer struct {
 	topic        string
 	client       *kgo.Client
 	end          *endTracker // nil without --exit
+	decoder      *recordDecoder
 	appendRecord recordFormat
 	out          io.Writer
 	printed      int64
@@ -149,7 +163,7 @@ func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices 
 	}
 	partitions, err := kafkaops.SelectPartitions(t, c.partitions)
 	if err != nil {
-		return nil, fmt.Errorf("consume %w", err)
+		return nil, fmt.Errorf("consume: %w", err)
 	}
 	if follow {
 		return opts, nil
@@ -161,7 +175,7 @@ func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices 
 	}
 	ranges, err := c.from.Resolve(ctx, adm, c.topic, partitions, c.committed)
 	if err != nil {
-		return nil, markFailover(fmt.Errorf("consume %w", err))
+		return nil, markFailover(fmt.Errorf("consume: %w", err))
 	}
 	if c.exit {
 		c.end = newEndTracker(t, ranges, c.consumeOptions)
@@ -227,11 +241,15 @@ func (c *consumer) run(ctx context.Context) error {
 	return nil
 }
 
+// outputBytesMax is how much output print collects before it writes. Decoded records can be far larger than a fetch.
+const outputBytesMax = 1 << 20
+
 // print prints the fetched records, up to the count and the end, and commits them for a group. It reports whether
 // there were any.
 func (c *consumer) print(ctx context.Context, fetches kgo.Fetches) (bool, error) {
 	var read []*kgo.Record
 	var text []byte
+	var stopped error
 	for r := range fetches.RecordsAll() {
 		if c.count > 0 && c.printed == c.count {
 			break
@@ -239,23 +257,58 @@ func (c *consumer) print(ctx context.Context, fetches kgo.Fetches) (bool, error)
 		if c.end != nil && !c.end.admit(r) {
 			continue
 		}
-		if read = append(read, r); !r.Attrs.IsControl() {
-			text = c.appendRecord(text, r)
-			c.printed++
+		if !r.Attrs.IsControl() {
+			text, stopped = c.appendDecoded(ctx, text, r)
+		}
+		if stopped != nil {
+			break
+		}
+		read = append(read, r)
+		if len(text) > outputBytesMax {
+			if _, err := c.out.Write(text); err != nil {
+				return true, err
+			}
+			text = text[:0]
 		}
 	}
-	if len(read) == 0 {
-		return false, nil
+	if errors.Is(stopped, errInterrupted) && c.end == nil { // that is how it ends without --exit
+		stopped = nil
 	}
-	if _, err := c.out.Write(text); err != nil || c.group == "" {
+	if len(read) == 0 {
+		return false, stopped
+	}
+	if _, err := c.out.Write(text); err != nil {
 		return true, err
+	}
+	return true, errors.Join(stopped, c.commit(ctx, read))
+}
+
+var errInterrupted = errors.New("interrupted before the end")
+
+// appendDecoded appends a record's output, unless the command must stop before that record.
+func (c *consumer) appendDecoded(ctx context.Context, text []byte, r *kgo.Record) ([]byte, error) {
+	shown := c.decoder.decode(ctx, r)
+	switch {
+	case c.decoder.registry != nil && ctx.Err() != nil:
+		return text, fmt.Errorf("consume %s: %w", c.topic, errInterrupted)
+	case c.decoder.outage != nil && c.group != "": // the group would never get it decoded
+		return text, fmt.Errorf("consume %s: stopped before offset %d of partition %d, which group %s has not committed: %w",
+			c.topic, r.Offset, r.Partition, c.group, c.decoder.outage)
+	}
+	c.printed++
+	return c.appendRecord(text, shown), nil
+}
+
+func (c *consumer) commit(ctx context.Context, read []*kgo.Record) error {
+	if c.group == "" {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout) // also commit after Ctrl-C
 	defer cancel()
 	if err := c.client.CommitRecords(ctx, read...); err != nil {
-		return true, fmt.Errorf("commit offsets of group %s: %w", c.group, err)
+		return fmt.Errorf("commit offsets of group %s: %w", c.group, err)
 	}
-	return true, nil
+	return nil
 }
 
 // trouble tells what was wrong with a poll: passing if another broker may serve the partition in a moment.

@@ -8,10 +8,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/schema"
 )
 
 // recordFormat appends a record's output.
-type recordFormat func([]byte, *kgo.Record) []byte
+type recordFormat func([]byte, shownRecord) []byte
 
 func (o *consumeOptions) recordFormat() (recordFormat, error) {
 	if o.json {
@@ -22,10 +24,10 @@ func (o *consumeOptions) recordFormat() (recordFormat, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--format %q: %w; see weir consume --help", o.format, err)
 		}
-		return formatter.AppendRecord, nil
+		return func(out []byte, r shownRecord) []byte { return formatter.AppendRecord(out, r.Record) }, nil
 	}
 	separator := unescape(o.separator)
-	return func(out []byte, r *kgo.Record) []byte {
+	return func(out []byte, r shownRecord) []byte {
 		if o.offsets {
 			out = fmt.Appendf(out, "%d:%d\t", r.Partition, r.Offset)
 		}
@@ -53,7 +55,9 @@ type recordJSON struct {
 	Key       *string `json:"key"`
 	KeyBase64 []byte  `json:"keyBase64,omitempty"`
 	valueJSON
-	Headers []headerJSON `json:"headers"`
+	Headers     []headerJSON `json:"headers"`
+	KeySchema   *schema.Info `json:"keySchema,omitempty"`
+	ValueSchema *schema.Info `json:"valueSchema,omitempty"`
 }
 
 type valueJSON struct {
@@ -73,11 +77,12 @@ func encodeValue(p []byte) valueJSON {
 	return valueJSON{Value: new(string(p))}
 }
 
-func appendRecordJSON(out []byte, r *kgo.Record) []byte {
+func appendRecordJSON(out []byte, r shownRecord) []byte {
 	key := encodeValue(r.Key)
 	record := recordJSON{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(),
 		Key: key.Value, KeyBase64: key.ValueBase64, valueJSON: encodeValue(r.Value), Headers: []headerJSON{},
+		KeySchema: r.keySchema, ValueSchema: r.valueSchema,
 	}
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, headerJSON{h.Key, encodeValue(h.Value)})

@@ -26,13 +26,17 @@ func produceCommand() *cobra.Command {
 	var codec string
 	var headers []string
 	var t recordTemplate
+	var schemas encodeOptions
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write the lines of standard input as records",
 		Long: `Write each line of standard input as one record and wait until all are durable (acks=all).
 Lines end with LF or CRLF. A byte order mark at the start is dropped, and input with that of UTF-16 becomes UTF-8.
-A topic that does not exist is created if the broker allows it.`,
+A topic that does not exist is created if the broker allows it.
+
+With --schema-registry, values are JSON, and are written with the latest schema of the subject TOPIC-value
+if the registry has it. Keys use TOPIC-key.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if timeout <= 0 {
@@ -41,6 +45,9 @@ A topic that does not exist is created if the broker allows it.`,
 			t.keyOptional = cmd.Flags().Changed("key")
 			opts, err := produceOptions(codec, t.partition)
 			if err = cmp.Or(err, t.complete(args[0], headers)); err != nil {
+				return err
+			}
+			if err := schemas.complete(cmd, &t); err != nil {
 				return err
 			}
 			err = cli.WithClient(cmd, &conn, func(ctx context.Context, client *kgo.Client) error {
@@ -73,6 +80,7 @@ A topic that does not exist is created if the broker allows it.`,
 	f.DurationVar(&timeout, "timeout", time.Minute, "fail if a record is not acknowledged within this time")
 	f.StringVarP(&codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Int32VarP(&t.partition, "partition", "p", -1, "partition to write to (-1: use the partitioner)")
+	schemas.flags(f)
 	return suggestTopics(&conn, firstArgument, cmd)
 }
 

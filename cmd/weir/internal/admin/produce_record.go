@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/schema"
 )
 
 // recordTemplate turns lines into records.
@@ -25,6 +28,8 @@ type recordTemplate struct {
 	batchMax   int // the topic's max.message.bytes
 
 	keyOptional bool // a line may lack the separator
+
+	keyEncoder, valueEncoder *schema.Encoder // nil writes the text as it is
 }
 
 // Upper bounds of what a batch of one record, and each header, adds to the keys and values.
@@ -66,6 +71,12 @@ func (t *recordTemplate) record(in line) (*kgo.Record, error) {
 	}
 	if t.tombstones && len(r.Value) == 0 {
 		r.Value = nil
+	}
+	var keyErr, valueErr error
+	r.Key, keyErr = encodePart(t.keyEncoder, schema.Key, in, r.Key)
+	r.Value, valueErr = encodePart(t.valueEncoder, schema.Value, in, r.Value)
+	if err := cmp.Or(keyErr, valueErr); err != nil {
+		return nil, err
 	}
 	room := t.batchMax - batchOverhead
 	for _, h := range t.headers {

@@ -106,8 +106,10 @@ func (o *ClientOptions) usesTLS() bool {
 }
 
 // ReadEnvironment sets each flag of Inherited that the command line has not set from its WEIR_CLIENT_ variable.
-func (o *ClientOptions) ReadEnvironment() (err error) {
-	o.Inherited.VisitAll(func(f *pflag.Flag) {
+func (o *ClientOptions) ReadEnvironment() error { return readClientEnvironment(o.Inherited) }
+
+func readClientEnvironment(flags *pflag.FlagSet) (err error) {
+	flags.VisitAll(func(f *pflag.Flag) {
 		name := VariableName("client-" + f.Name)
 		if value := os.Getenv(name); value != "" && !f.Changed && err == nil {
 			if err = f.Value.Set(value); err != nil {

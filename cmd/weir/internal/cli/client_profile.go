@@ -113,7 +113,11 @@ func ApplyProfile(cmd *cobra.Command, brokers string) (ProfileUse, error) {
 	for _, port := range ports {
 		values := p.Fill(port, func(name string) (string, bool) { return givenSetting(f, port, name) })
 		for name, value := range values {
-			if err := f.Lookup(name).Value.Set(value); err != nil {
+			flag := f.Lookup(name)
+			if flag == nil { // only some commands use a schema registry
+				continue
+			}
+			if err := flag.Value.Set(value); err != nil {
 				return use, fmt.Errorf("%s: %s: %w", p.Path, name, err)
 			}
 		}

@@ -97,6 +97,7 @@ func clientVariables() []string {
 	names := []string{"WEIR_BROKER", ProfileEnv, clientEnvPrefix + "PASSWORD"}
 	var client ClientOptions
 	client.Flags(&cobra.Command{})
+	new(RegistryOptions).Flags(client.Inherited, "")
 	client.Inherited.VisitAll(func(f *pflag.Flag) { names = append(names, VariableName("client-"+f.Name)) })
 	return names
 }

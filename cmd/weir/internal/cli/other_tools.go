@@ -49,6 +49,10 @@ var flagSynonyms = map[string][]string{
 	"bucket":               {"objstore-config"},
 	"store":                {"objstore-config"},
 	"s3":                   {"objstore-config"},
+	"schema-registry-url":  {"schema-registry"},
+	"value-format":         {"schema-registry"},
+	"use-schema-registry":  {"schema-registry"},
+	"schema-id":            {"value-schema"},
 }
 
 // negativeNumber stands for an argument such as -5, which the parser takes for a flag.

@@ -37,6 +37,10 @@ const (
 	HTTPToken = "http-token"
 )
 
+// Registry is the key of the schema registry's URL, and the prefix of its other keys. They count as settings of the
+// Kafka port, because the registry belongs to the cluster whose records it describes.
+const Registry = "schema-registry"
+
 var settings = []setting{
 	{"tls", Kafka, false, nil},
 	{"tls-ca", Kafka, true, nil},
@@ -47,6 +51,13 @@ var settings = []setting{
 	{"password-file", Kafka, true, []string{"user", "token-file", Password}},
 	{"sasl-mechanism", Kafka, false, []string{"token-file"}},
 	{"token-file", Kafka, true, []string{"user", "password-file"}},
+	{Registry, Kafka, false, nil},
+	{Registry + "-user", Kafka, false, []string{Registry + "-token-file"}},
+	{Registry + "-password-file", Kafka, true, []string{Registry + "-user", Registry + "-token-file"}},
+	{Registry + "-token-file", Kafka, true, []string{Registry + "-user", Registry + "-password-file"}},
+	{Registry + "-tls-ca", Kafka, true, nil},
+	{Registry + "-tls-cert", Kafka, true, []string{Registry + "-tls-key"}},
+	{Registry + "-tls-key", Kafka, true, []string{Registry + "-tls-cert"}},
 	{"cluster-tls-ca", Cluster, true, nil},
 	{"cluster-tls-cert", Cluster, true, []string{"cluster-tls-key"}},
 	{"cluster-tls-key", Cluster, true, []string{"cluster-tls-cert"}},
@@ -66,12 +77,15 @@ func (p *Profile) Fill(port Port, given func(name string) (string, bool)) map[st
 		return set
 	}
 	tls, _ := given("tls")
+	registry, namesRegistry := given(Registry)
+	otherRegistry := namesRegistry && registry != p.values[Registry]
 	values := map[string]string{}
 	for _, s := range settings {
 		value, present := p.values[s.name]
 		switch {
 		case !present, s.port != port, isGiven(s.name), slices.ContainsFunc(s.replacedBy, isGiven):
 		case tls == "false" && strings.HasPrefix(s.name, "tls-"): // each of them would imply TLS
+		case otherRegistry && strings.HasPrefix(s.name, Registry): // it must not get this one's login
 		default:
 			values[s.name] = value
 		}
