@@ -114,8 +114,13 @@ interface Session {
   operator?: boolean;
 }
 
-/** A key or a value: its size, and the base64 of its beginning. */
-interface Bytes { size: number; data: string }
+/** A key or a value: its size, and the base64 of its beginning. With a schema, it has its JSON or an error. */
+interface Bytes { size: number; data: string; schema?: SchemaInfo; decoded?: Bytes }
+
+interface SchemaInfo { id?: number; guid?: string; type?: string; message?: string; unknownFields?: number; error?: string }
+
+/** The latest schema of a topic's keys or values, if it has one. */
+interface DefaultSchema { schema?: string; error?: string }
 
 interface TopicRecord {
   partition: number;
@@ -146,6 +151,7 @@ interface RecordPage {
   unstable: number;
   failed: number;
   failures: string[];
+  undecoded: string;
 }
 
 interface Stored { partition: number; offset: number }
@@ -161,6 +167,7 @@ type Reads = {[Route in keyof Rows]: TablePage<Rows[Route]>} & {
   summary: Summary;
   'user/session': Session;
   'user/record': TopicRecord;
+  'user/schemas': Record<'key' | 'value', DefaultSchema> | null;
   'user/group': Rows['user/groups'] & {protocol: string; members: number};
   'user/reset': ResetPlan;
 };

@@ -1,6 +1,6 @@
 import {clock, el, find, href, patch, text} from './format.js';
 import {accountControls, canAct, loadSession, loginPart, seesCluster, session} from './session.js';
-import {currentRoute, get} from './table.js';
+import {currentRoute, get, refreshing} from './table.js';
 import {userViews} from './user_views.js';
 import {views} from './views.js';
 
@@ -15,7 +15,7 @@ let parts = [];
 let summary = null;
 /** @type {string | undefined} */
 let failure;
-let paused = false, timer = 0, latest = 0, started = false;
+let timer = 0, latest = 0, started = false;
 
 function showSummary() {
   for (const part of parts) {
@@ -32,8 +32,8 @@ function showStatus() {
     status = ['critical', 'Not live'];
     const shown = summary ? ` The data below is from ${clock(summary.time)}.` : '';
     problems.unshift({severity: 'critical', text: `Cannot refresh: ${stale}.${shown} Retrying.`});
-  } else if (paused) status = ['', summary ? `Paused at ${clock(summary.time)}` : 'Paused'];
-  $('#status').hidden = !summary && !stale && !paused;
+  } else if (refreshing.paused) status = ['', summary ? `Paused at ${clock(summary.time)}` : 'Paused'];
+  $('#status').hidden = !summary && !stale && !refreshing.paused;
   document.body.classList.toggle('stale', Boolean(stale));
   $('#status').className = `badge ${status[0]}`;
   patch($('#status'), [new Text(status[1])]);
@@ -61,7 +61,7 @@ async function refresh(force) {
     failure = error.name === 'Error' ? error.message : 'this node does not respond';
   }
   showStatus();
-  if (!paused) timer = setTimeout(refresh, document.hidden ? hiddenRefreshMs : refreshMs);
+  if (!refreshing.paused) timer = setTimeout(refresh, document.hidden ? hiddenRefreshMs : refreshMs);
 }
 
 // findView prefers the operator's view of a name to the user's.
@@ -124,8 +124,8 @@ $('#theme').onclick = () => {
 };
 $('#skip').onclick = () => $('main').focus();
 $('#pause').onclick = () => {
-  paused = !paused;
-  $('#pause').textContent = paused ? 'Resume' : 'Pause';
+  refreshing.paused = !refreshing.paused;
+  $('#pause').textContent = refreshing.paused ? 'Resume' : 'Pause';
   refresh();
 };
 addEventListener('hashchange', () => {
@@ -139,7 +139,7 @@ addEventListener('keydown', event => {
   event.preventDefault();
   search.focus();
 });
-document.addEventListener('visibilitychange', () => document.hidden || paused || refresh());
+document.addEventListener('visibilitychange', () => document.hidden || refreshing.paused || refresh());
 addEventListener('changed', () => refresh(true));
 addEventListener('session', () => started && navigate());
 await Promise.race([loadSession(), new Promise(resolve => setTimeout(resolve, 400))]);

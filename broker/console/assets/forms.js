@@ -35,6 +35,15 @@ export const field = (label, control, hint) =>
 /** @type {(severity: 'warning' | 'critical', message: string) => Element} */
 export const problem = (severity, message) => el('p', {class: `problem ${severity}`, role: 'alert'}, sentence(message));
 
+// announce confirms a change below the page's heading, until the next one or the next page.
+/** @param {string} message */
+export function announce(message) {
+  document.querySelector('main > .problem.good')?.remove();
+  const node = el('p', {class: 'problem good', role: 'status'}, message);
+  document.querySelector('main h1')?.after(node);
+  node.scrollIntoView({block: 'nearest'});
+}
+
 // consent enables a button only while its box is ticked.
 /** @param {Tag<'button'>} confirm */
 function consent(confirm) {

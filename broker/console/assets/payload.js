@@ -1,6 +1,6 @@
 // Shows keys, values and headers.
-import {bytes, el} from './format.js';
-import {button} from './forms.js';
+import {bytes, el, plural} from './format.js';
+import {button, problem} from './forms.js';
 
 const hexBytesMax = 64 << 10, colouredTokensMax = 20e3, indentMax = 40;
 
@@ -39,23 +39,37 @@ function asText(data, size) {
 }
 
 // oxlint-disable-next-line no-control-regex -- it looks for them
-const invisible = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g;
+const invisible = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff\p{Cs}]/gu;
 
 // visible spells out the characters that would hide or reorder text.
 /** @param {string} text */
 const visible = text => text.replace(invisible, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
+// readable gives JSON its letters back, which many encoders write as escapes. The result means the same.
+/** @param {string} json */
+const readable = json => visible(json.replace(/\\(?:u([0-9a-f]{4})|.)/gi, (escape, digits) => {
+  const code = parseInt(digits, 16);
+  return code > 0x1f && code !== 0x22 && code !== 0x5c ? String.fromCharCode(code) : escape;
+}));
+
+/** @param {string} text */
+const seemsJSON = text => /^\s*[[{"]/.test(text);
+
 // brief is a field in one line.
-/** @param {Bytes | null} field */
+/**
+ * @param {Bytes | null} field
+ * @returns {Element}
+ */
 export function brief(field) {
+  if (field?.decoded) return brief(field.decoded);
   if (!field?.size) return el('i', {class: 'muted'}, field ? 'empty' : 'null');
   const data = decode(field), text = asText(data, field.size), more = data.length < field.size ? '…' : '';
-  if (text !== null) return el('bdi', {}, visible(text) + more);
+  if (text !== null) return el('bdi', {}, (seemsJSON(text) ? readable(text) : visible(text)) + more);
   return el('span', {}, el('i', {class: 'muted'}, 'hex '), hexOf(data) + more);
 }
 
-// formatJSON only moves white space, so numbers keep their digits and objects their order. It returns null unless text
-// is an object or array.
+// formatJSON works on the text, so numbers keep their digits and objects their order. It returns null unless text is an
+// object, an array or a string.
 /**
  * @param {string} text
  * @returns {Child[] | null}
@@ -64,7 +78,7 @@ function formatJSON(text) {
   /** @type {string[]} */
   let tokens;
   try {
-    if (!/^\s*[[{]/.test(text)) return null;
+    if (!seemsJSON(text)) return null;
     JSON.parse(text);
     tokens = text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
   } catch {
@@ -80,7 +94,7 @@ function formatJSON(text) {
     if (token === ':') return ': ';
     if ('{['.includes(token[0])) return token[0] + token.at(-1);
     const style = tokens[i + 1] === ':' ? 'name' : token[0] === '"' ? 'string' : 'literal';
-    return coloured ? el('span', {class: style}, visible(token)) : visible(token);
+    return coloured ? el('span', {class: style}, readable(token)) : readable(token);
   });
   return coloured ? pieces : [pieces.join('')];
 }
@@ -96,6 +110,28 @@ function hexDump(data) {
   return lines.join('\n');
 }
 
+// schemaNotes says with which schema a field was decoded, or why it was not.
+/** @param {SchemaInfo | undefined} schema */
+function schemaNotes(schema) {
+  if (!schema) return [];
+  if (schema.error) return [problem('warning', `not decoded with ${schema.error}`)];
+  const name = `${schema.type} schema ${schema.guid ?? schema.id}${schema.message ? `, message ${schema.message}` : ''}`;
+  const lacks = schema.unknownFields ? ` It leaves out ${plural(schema.unknownFields, 'field')} that the schema lacks.` : '';
+  return [el('p', {}, `The JSON is decoded with ${name}.${lacks}`)];
+}
+
+// asJSON returns the field's JSON, from its schema if it has one, or null.
+/**
+ * @param {Bytes} field
+ * @param {string | null} text
+ * @returns {Child[] | null}
+ */
+function asJSON({decoded}, text) {
+  if (!decoded) return text ? formatJSON(text) : null;
+  const json = new TextDecoder().decode(decode(decoded));
+  return formatJSON(json) ?? [readable(json)];
+}
+
 // payload shows a key or value as JSON, text or hex, whichever suits it first.
 /**
  * @param {string} title
@@ -103,11 +139,11 @@ function hexDump(data) {
  * @param {() => unknown} download
  */
 export function payload(title, field, download) {
-  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', el('small', {}, field?.size ? bytes(field.size) : brief(field))));
+  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', el('small', {}, field?.size || field?.schema ? bytes(field.size) : brief(field))));
   const node = el('section', {class: 'card payload'}, bar);
-  if (!field?.size) return node;
-  const {size} = field;
-  const data = decode(field), text = asText(data, size), json = text && formatJSON(text);
+  if (!field?.size && !field?.schema) return node;
+  const {size, decoded} = field;
+  const data = decode(field), text = asText(data, size), json = asJSON(field, text);
   const content = el('pre', {tabindex: 0}), cut = el('p');
   /** @type {Record<string, () => Child[]>} */
   const formats = {
@@ -124,9 +160,12 @@ export function payload(title, field, download) {
     buttons.forEach(b => { b.ariaPressed = String(b.textContent === name); });
     cut.textContent = `This is the first ${bytes(shown)}. Download the ${title.toLowerCase()} to see the rest.`;
     cut.hidden = shown === size;
+    if (name !== 'JSON' || !decoded) return;
+    cut.textContent = `This is the beginning of ${bytes(decoded.size)} of JSON. “weir consume” shows the rest.`;
+    cut.hidden = decode(decoded).length === decoded.size;
   }
   show(json ? 'JSON' : text === null ? 'Hex' : 'Text');
   bar.append(...buttons, button('Download', download));
-  node.append(content, cut);
+  node.append(content, cut, ...schemaNotes(field.schema));
   return node;
 }

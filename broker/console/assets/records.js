@@ -1,8 +1,9 @@
 // Browsing, tailing and producing records.
 import {badge, count, dateTime, el, href, plural, sentence} from './format.js';
-import {button, dialog, field, input, pairs, position, positionHint, problem, select, textarea, valuesOf} from './forms.js';
-import {brief, encode, payload} from './payload.js';
-import {alter, currentRoute, get, post, save} from './table.js';
+import {button, field, input, position, positionHint, problem, select, valuesOf} from './forms.js';
+import {brief, payload} from './payload.js';
+import {produce} from './produce.js';
+import {currentRoute, get, post, refreshing, save} from './table.js';
 
 const tailMs = 1000, tailBackoffMaxMs = 15e3, retryMs = 400, rowsMax = 1000;
 // A search goes on by itself for so many pages that find nothing.
@@ -78,10 +79,11 @@ export function recordPage(topic) {
 function row(topic, r) {
   const toggle = el('button', {'aria-expanded': false}, timestamp(r.timestamp)), plain = !isMarker(r) && r.state !== 'too large';
   const target = href('record', {name: topic, partition: r.partition, offset: r.offset});
-  const node = el('tr', {class: 'record'}, el('td', {}, toggle), el('td', {class: 'number'}, String(r.partition)),
-    el('td', {class: 'number'}, el('a', {href: target, title: 'Link to this record'}, String(r.offset))),
-    el('td', {class: 'mono'}, plain ? brief(r.key) : ''),
-    el('td', {class: 'mono'}, r.state && r.state !== 'committed' ? badge(r.state) : '', plain ? brief(r.value) : ''));
+  const node = el('tr', {class: 'record'}, el('td', {}, toggle), el('td', {class: 'number', 'data-label': 'Partition'}, String(r.partition)),
+    el('td', {class: 'number', 'data-label': 'Offset'}, el('a', {href: target, title: 'Link to this record'}, String(r.offset))),
+    el('td', {class: 'mono', 'data-label': 'Key'}, plain ? brief(r.key) : ''),
+    el('td', {class: 'mono', 'data-label': 'Value'}, r.state && r.state !== 'committed' ? badge(r.state) : '',
+      plain ? brief(r.value) : ''));
   node.onclick = event => {
     const clicked = /** @type {Element} */ (event.target);
     if (clicked.closest('a') || !clicked.closest('button') && !getSelection()?.isCollapsed) return;
@@ -91,30 +93,6 @@ function row(topic, r) {
     else node.nextSibling?.remove();
   };
   return node;
-}
-
-/**
- * @param {string} topic
- * @param {(stored: Stored) => void} done
- */
-function produce(topic, done) {
-  /** @type {(control: Tag<'input' | 'textarea'>, format: string) => Element} */
-  const typed = (control, format) => {
-    const formats = select(`${control.name}Format`, {text: 'Text', hex: 'Hex', null: 'Null'}, format, {'aria-label': 'Format'});
-    control.oninput = () => { if (formats.value === 'null') formats.value = 'text'; };
-    formats.onchange = () => { if (formats.value === 'null') control.value = ''; };
-    return el('div', {class: 'row'}, control, formats);
-  };
-  dialog(`Produce to ${topic}`, [
-    field('Key', typed(input('key'), 'null')),
-    field('Value', typed(textarea('value', {rows: 7, autofocus: ''}), 'text')),
-    field('Headers', textarea('headers', {rows: 2, placeholder: 'name=value'}), 'One on each line.'),
-    field('Partition', input('partition', {type: 'number', min: 0, max: 2 ** 31 - 1, placeholder: 'By the key’s hash, or any'})),
-  ], 'Produce', async v => done(await alter('user/produce', {topic}, {
-    key: encode(v.key, v.keyFormat, 'key'), value: encode(v.value, v.valueFormat, 'value'),
-    headers: pairs(v.headers, 'header').map(([key, value]) => ({key, value: encode(value, 'text', 'header')})),
-    partition: v.partition === '' ? null : Number(v.partition),
-  }, 'the record may or may not have been stored; check the topic before you try again')));
 }
 
 // filterForm keeps its values in the URL.
@@ -129,9 +107,9 @@ function filterForm(topic, params, reload) {
   const node = el('form', {class: 'card filters'},
     field('From', typed('from', 'Newest first', {list: 'positions', title: positionHint})),
     field('Partitions', typed('partition', 'All')),
-    field('Key', el('div', {class: 'row'}, typed('key', 'Any'),
+    field('Key', el('div', {class: 'row'}, typed('key', 'The whole key'),
       select('keyFormat', {'': 'Text', hex: 'Hex'}, params.get('keyFormat'), {'aria-label': 'Format of the key'}))),
-    field('Contains', typed('contains', 'In key, value or header')),
+    field('Contains (case-sensitive)', typed('contains', 'In key, value or header')),
     field('Transactions', select('uncommitted', {'': 'Committed only', true: 'Aborted and open too'}, params.get('uncommitted'))),
     el('button', {class: 'primary'}, 'Search'),
     el('datalist', {id: 'positions'}, ...Object.entries({
@@ -172,6 +150,7 @@ const warnings = page => [
   ...page.throttled ? ['your quota for fetching is used up; wait before you go on'] : [],
   ...page.failed ? [`${plural(page.failed, 'partition')} could not be read: ${page.failures.join('; ')}`] : [],
   ...page.unstable ? [`open transactions hold back ${plural(page.unstable, 'offset')}; choose “Aborted and open too” to see them`] : [],
+  ...page.undecoded ? [`some records are shown and searched only as bytes, such as those of ${page.undecoded}`] : [],
 ];
 
 /**
@@ -216,7 +195,7 @@ export function recordList(topic) {
     if (search.busy) return filtered ? 'Searching…' : 'Loading…';
     if (search.next) return 'Nothing found so far.';
     if (tail.ariaPressed === 'true') return 'Waiting for records…';
-    if (filtered) return 'No record matches.';
+    if (filtered) return 'No record matches. A search takes your text exactly, with its case and spaces, and a key must be whole.';
     return query.from ? 'There is no record from this position on.' : 'No records yet. Produce one, or tail the topic to wait for them.';
   }
 
@@ -228,6 +207,7 @@ export function recordList(topic) {
     message.textContent = emptyText();
     notes.replaceChildren(...search.error ? [problem('critical', search.error)] : [], ...search.warnings.map(w => problem('warning', w)));
     status.textContent = [
+      refreshing.paused && tail.ariaPressed === 'true' && 'the tail is paused',
       search.error && tail.ariaPressed === 'true' && 'the tail keeps trying',
       filtered && `searched about ${plural(search.scanned, 'record')}`, search.hidAborted && 'aborted records are hidden',
       search.exhausted && 'the read stopped at its limit, so other partitions may have more for this time',
@@ -291,7 +271,7 @@ export function recordList(topic) {
   /** @param {Search} s */
   async function loadNewer(s) {
     const page = await read(s, {newer: s.newer});
-    if (!page) return;
+    if (!page || refreshing.paused) return; // the tail reads them again when it resumes
     s.newer = page.newer;
     s.skipped ||= page.unread;
     const rows = page.records.map(r => row(topic, r));
@@ -309,7 +289,7 @@ export function recordList(topic) {
       if (s.status === 409) return restart(); // the topic was created again
       await sleep(waitMs);
       if (!following() || document.hidden || s.busy) continue;
-      await (s.newer ? loadNewer(s) : load()); // the first page tells where the tail begins
+      if (!refreshing.paused) await (s.newer ? loadNewer(s) : load()); // the first page tells where the tail begins
       show();
       waitMs = s.error ? Math.min(2 * waitMs, tailBackoffMaxMs) : tailMs;
     }

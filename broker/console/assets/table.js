@@ -101,6 +101,9 @@ export function paced(load, fail) {
   };
 }
 
+// The Pause button stops everything that changes the page by itself.
+export const refreshing = {paused: false};
+
 export function currentRoute() {
   const [, view = '', query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/s) ?? [];
   return {view, params: new URLSearchParams(query)};
@@ -146,7 +149,7 @@ export function table(route, title, columns, {
     return el('th', {scope: 'col', class: style}, button);
   });
   const grid = el('div', {class: 'scroll', hidden: ''},
-    el('table', {'aria-label': title}, el('thead', {}, el('tr', {}, ...heads)), body));
+    el('table', {class: 'rows', 'aria-label': title}, el('thead', {}, el('tr', {}, ...heads)), body));
   const warnings = el('div'), [chosen = '', ...choices] = choice ?? [];
   const cursors = ['']; // of the pages so far
   let latest = 0, shown = {page: 1, pages: 1};
@@ -192,8 +195,8 @@ export function table(route, title, columns, {
       if (style?.includes('fixed')) return; // it may have the field of a column that sorts
       heads[i].ariaSort = by === field ? 'ascending' : by === `-${field}` ? 'descending' : null;
     });
-    (ofUser(route) ? replace : patch)(body, page.rows.map(row => el('tr', {}, ...columns.map(([field, , format, style = '']) =>
-      el('td', {class: style}, format(row[field], row))))));
+    (ofUser(route) ? replace : patch)(body, page.rows.map(row => el('tr', {}, ...columns.map(([field, heading, format, style = '']) =>
+      el('td', {class: style, 'data-label': heading}, format(row[field], row))))));
     const first = (page.page - 1) * size;
     total.textContent = whole ? '' : count(page.total);
     range.textContent = `${count(first + 1)}–${count(first + page.rows.length)} of ${count(page.total)}`;

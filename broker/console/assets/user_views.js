@@ -2,7 +2,7 @@
 import {
   badge, bytes, count, dateTime, duration, el, find, href, link, number, patch, plural, rate, sentence, text, tile,
 } from './format.js';
-import {button, dialog, field, input, pairs, position, positionHint, textarea} from './forms.js';
+import {announce, button, dialog, field, input, pairs, position, positionHint, textarea} from './forms.js';
 import {exchangeTables, manageViews, purgeButton, redriveButton} from './manage_views.js';
 import {recordList, recordPage} from './records.js';
 import {alter, get, paced, table} from './table.js';
@@ -61,7 +61,12 @@ export const resetButton = group => button('Reset offsets', () => {
     field('Topic', input('topic', {placeholder: 'All that have offsets'})),
     field('Partitions', input('partition', {placeholder: 'All'})), shown,
   ], 'Preview', async (values, confirm) => {
-    if (plan) return alter('user/reset', {group}, {changes: plan.changes.map(({previous, ...change}) => change)});
+    if (plan) {
+      const changes = plan.changes.map(({previous, ...change}) => change);
+      await alter('user/reset', {group}, {changes});
+      announce(`The offsets of ${group} are reset in ${plural(changes.length, 'partition')}.`);
+      return true;
+    }
     const before = edits, planned = await get('user/reset', {group, ...values, to: position(values.to)});
     if (before !== edits) return false;
     plan = planned;

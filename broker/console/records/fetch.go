@@ -89,6 +89,8 @@ func (s *scan) read(ctx context.Context, round []step) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	decoding, cancel := context.WithDeadline(ctx, s.deadline.Add(decodeGrace))
+	defer cancel()
 	served := map[*part]bool{}
 	for _, st := range round {
 		got := fetched[st.id]
@@ -104,10 +106,10 @@ func (s *scan) read(ctx context.Context, round []step) error {
 		// partition with records is decoded even then, so that every fetch makes progress.
 		case st.full || len(got.RecordBatches) == 0 || len(served) > 0 && s.spent():
 		case s.backward():
-			s.stepBackward(st, got, allowance)
+			s.stepBackward(decoding, st, got, allowance)
 			served[st.part] = true
 		default:
-			s.stepForward(st, got)
+			s.stepForward(decoding, st, got)
 			served[st.part] = true
 		}
 	}
@@ -177,8 +179,8 @@ func tooLarge(offset int64) Record {
 	return Record{Offset: offset, Timestamp: -1, State: stateTooLarge, ProducerID: batch.NoProducer}
 }
 
-func (s *scan) stepForward(st step, got *kmsg.FetchResponseTopicPartition) {
-	reached, _ := s.decode(st, got, func(r Record) bool {
+func (s *scan) stepForward(ctx context.Context, st step, got *kmsg.FetchResponseTopicPartition) {
+	reached, _ := s.decode(ctx, st, got, func(r Record) bool {
 		s.offer(st.part, r)
 		return !st.full
 	})
@@ -190,13 +192,13 @@ func (s *scan) stepForward(st step, got *kmsg.FetchResponseTopicPartition) {
 // stepBackward offers the records of a window, newest first. Kafka only fetches forward, so the records are of use only
 // if the fetch has reached the window's end. Otherwise stepBackward drops them and halves the window. A window of one
 // offset is always covered.
-func (s *scan) stepBackward(st step, got *kmsg.FetchResponseTopicPartition, allowance int) {
+func (s *scan) stepBackward(ctx context.Context, st step, got *kmsg.FetchResponseTopicPartition, allowance int) {
 	if first, err := batch.Parse(got.RecordBatches); err == nil { // so that no batch is decoded twice
 		st.from = max(st.low, min(st.from, first.BaseOffset()))
 	}
 	var newest []Record
 	scanned := s.page.Scanned
-	reached, size := s.decode(st, got, func(r Record) bool {
+	reached, size := s.decode(ctx, st, got, func(r Record) bool {
 		if len(newest) > s.Limit { // keep one more than a page: the extra one marks the partition as full
 			newest = newest[1:]
 		}
@@ -219,7 +221,7 @@ func (s *scan) stepBackward(st step, got *kmsg.FetchResponseTopicPartition, allo
 // decode visits the matches among a step's offsets, until visit returns false or the budget ends. It returns the offset
 // after the batches that it has finished, and their bytes.
 func (s *scan) decode(
-	st step, got *kmsg.FetchResponseTopicPartition, visit func(Record) bool,
+	ctx context.Context, st step, got *kmsg.FetchResponseTopicPartition, visit func(Record) bool,
 ) (reached int64, size int) {
 	reached = st.from
 	outcomes := outcomes{pending: got.AbortedTransactions, aborting: map[int64]bool{}, stable: st.stable}
@@ -229,7 +231,7 @@ func (s *scan) decode(
 			break // the response may end within a batch
 		}
 		state := outcomes.stateOf(b)
-		if b.BaseOffset() < st.to && !s.decodeBatch(st, b, state, visit) {
+		if b.BaseOffset() < st.to && !s.decodeBatch(ctx, st, b, state, visit) {
 			break
 		}
 		reached, size = max(reached, b.NextOffset()), size+len(b)
@@ -240,7 +242,7 @@ func (s *scan) decode(
 	return reached, size
 }
 
-func (s *scan) decodeBatch(st step, b batch.Batch, state string, visit func(Record) bool) bool {
+func (s *scan) decodeBatch(ctx context.Context, st step, b batch.Batch, state string, visit func(Record) bool) bool {
 	switch {
 	case b.Count() == 0, b.Control() && (!s.Uncommitted || s.selective()):
 		return true
@@ -264,12 +266,8 @@ func (s *scan) decodeBatch(st step, b batch.Batch, state string, visit func(Reco
 		if b.Control() {
 			r.Key, r.Value = nil, nil
 		}
-		if !s.matches(&r) {
-			continue
-		}
-		match := s.clip.record(b, &r, state)
-		match.HeaderCount = s.decoder.HeaderCount()
-		if !visit(match) {
+		match, matches := s.view(ctx, b, &r, state)
+		if matches && !visit(match) {
 			return false
 		}
 	}

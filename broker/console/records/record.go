@@ -1,10 +1,8 @@
 package records
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/internal/schema"
 )
 
 // The states of a Record. An ordinary one has none.
@@ -36,6 +34,9 @@ type Record struct {
 type Bytes struct {
 	Size int    `json:"size"` // of the whole field
 	Data []byte `json:"data"`
+	// Schema is set for a key or value that names one. Decoded is then its JSON, unless Schema has an error.
+	Schema  *schema.Info `json:"schema,omitempty"`
+	Decoded *Bytes       `json:"decoded,omitempty"`
 }
 
 // Header is a record header. Its key need not be UTF-8.
@@ -49,13 +50,15 @@ type Clip struct {
 	Field   int // bytes of the key, and of the value
 	Headers int
 	Header  int // bytes of a header's key, and of its value
+
+	raw bool // schemas are not applied
 }
 
 // The sizes of a record in a list, on its own, and for a download.
 var (
 	clipRow    = Clip{Field: 512, Headers: 8, Header: 64}
 	ClipDetail = Clip{Field: 1 << 20, Headers: 500, Header: 2 << 10}
-	ClipFields = Clip{Field: unpackedBytesMax}
+	ClipFields = Clip{Field: unpackedBytesMax, raw: true}
 )
 
 func clipped(field []byte, limit int) *Bytes {
@@ -76,22 +79,4 @@ func (c Clip) record(b batch.Batch, r *batch.Record, state string) Record {
 		out.Headers = append(out.Headers, Header{clipped([]byte(h.Key), c.Header), clipped(h.Value, c.Header)})
 	}
 	return out
-}
-
-// Filter selects records. The zero value selects all.
-type Filter struct {
-	Key      []byte // the whole key
-	Contains []byte // a part of the key, the value or a header
-}
-
-func (f Filter) selective() bool { return len(f.Key) > 0 || len(f.Contains) > 0 }
-
-func (f Filter) matches(r *batch.Record) bool {
-	if len(f.Key) > 0 && !bytes.Equal(f.Key, r.Key) {
-		return false
-	}
-	return bytes.Contains(r.Value, f.Contains) || bytes.Contains(r.Key, f.Contains) ||
-		slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
-			return bytes.Contains(h.Value, f.Contains) || bytes.Contains([]byte(h.Key), f.Contains)
-		})
 }

@@ -93,6 +93,7 @@ type Page struct {
 	Unstable   int64    `json:"unstable"`   // offsets that were left out because of open transactions
 	Failed     int      `json:"failed"`     // partitions that could not be read; Next has them
 	Failures   []string `json:"failures"`   // the first few
+	Undecoded  string   `json:"undecoded"`  // the first reason why a scanned field that names a schema is only bytes
 }
 
 // Search returns one page.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/internal/schema"
 )
 
 // The special timestamps of ListOffsets, and the isolation levels.
@@ -29,11 +30,12 @@ const (
 // Topic is a topic as one user's client sees it.
 type Topic struct {
 	kadm.TopicDetail
-	client *kgo.Client
+	client  *kgo.Client
+	schemas *schema.Registry
 }
 
 // Open looks up a topic, and never creates it.
-func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) {
+func Open(ctx context.Context, client *kgo.Client, schemas *schema.Registry, name string) (*Topic, error) {
 	metadata, err := kadm.NewClient(client).Metadata(kadm.WithAuthorizedOps(ctx), name)
 	if err != nil {
 		return nil, err
@@ -42,7 +44,7 @@ func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) 
 	if !found {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	return &Topic{detail, client}, detail.Err
+	return &Topic{detail, client, schemas}, detail.Err
 }
 
 // Bounds are the offsets of a partition's log.

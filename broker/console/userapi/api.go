@@ -45,6 +45,7 @@ type Config struct {
 	NeedsLogin bool
 	// ExposesPasswords is set if a password would cross the network to a broker unencrypted. It disables logins.
 	ExposesPasswords bool
+	Schemas          Schemas
 }
 
 // API is the handler of the paths under Prefix.
@@ -84,6 +85,7 @@ var routes = map[string]route{
 	"POST records":     {serve: serveRecords, needs: "Read on the topic", reads: true},
 	"GET record":       {serve: serveRecord, needs: "Read on the topic", reads: true},
 	"GET download":     {serve: serveDownload, needs: "Read on the topic", reads: true},
+	"GET schemas":      {serve: serveSchemas, needs: "Write on the topic"},
 	"GET topics":       {serve: table(listTopics), needs: "Describe on the topic"},
 	"GET partitions":   {serve: table(listPartitions), needs: "Describe on the topic"},
 	"GET settings":     {serve: table(listSettings), needs: "DescribeConfigs on the topic"},
@@ -167,6 +169,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, name string) error {
 		return refuse(http.StatusUnauthorized, "log in as a weir user")
 	}
 	c.user = who.User
+	c.schemas = a.cfg.Schemas.of(who.Tenant)
 	if err := a.admit(route, w, r, c); err != nil || !route.changes {
 		return err
 	}

@@ -59,10 +59,22 @@ func seedShop(r *rig) {
 	r.device("admin", markup)
 }
 
+// seedSchemas gives the shop a topic with a schema.
+func seedSchemas(r *rig) {
+	registry := r.addRegistry("shop")
+	r.loggedIn("bob").create("avro", 1, nil)
+	r.produce(r.client("bob"),
+		&kgo.Record{Topic: "avro", Key: registry.Sample("avro-string").Value, Value: registry.Sample("avro").Value},
+		&kgo.Record{Topic: "avro", Value: registry.Sample("protobuf").Value},
+		&kgo.Record{Topic: "avro", Value: []byte(`{"from": "Python", "name": "Ren\u00e9e \ud83d\ude00 \u202e\u0022"}`)},
+		&kgo.Record{Topic: "avro", Value: []byte("\x00\x00\x00\x03\xe7?")})
+}
+
 // TestUserViewsInChromium runs the steps of testdata/steps.js.
 func TestUserViewsInChromium(t *testing.T) {
 	r := startRig(t, t.TempDir(), secured(nodeConfig()))
 	seedShop(r)
+	seedSchemas(r)
 	mux := http.NewServeMux()
 	mux.Handle(Prefix, r.api)
 	mux.HandleFunc("/", func(w http.ResponseWriter, req *http.Request) {
@@ -90,6 +102,11 @@ func TestUserViewsInChromium(t *testing.T) {
 	var names []string
 	require.NoError(t, json.Unmarshal(evaluate("Object.keys(steps)"), &names))
 	for _, name := range names {
+		width := 1280
+		if strings.HasPrefix(name, "narrow") {
+			width = 380
+		}
+		require.NoError(t, browser.Resize(width, 860))
 		if failure := string(evaluate(fmt.Sprintf("run(%q)", name))); failure != `""` {
 			t.Errorf("%s: %s", name, failure)
 		}

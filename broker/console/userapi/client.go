@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/schema"
 )
 
 // Relay reaches the brokers. node.ConsoleRelay implements it.
@@ -31,6 +32,8 @@ type caller struct {
 	scope  *host.Scope
 	user   string // empty if anonymous
 	client string // the browser's address
+
+	schemas *schema.Registry // the user's
 }
 
 func (c caller) call(addr string, call console.Call) (*console.Result, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/console/records"
 	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/internal/schema"
 )
 
 func (q *request) topic() (*records.Topic, error) {
@@ -19,7 +20,7 @@ func (q *request) topic() (*records.Topic, error) {
 	if err != nil {
 		return nil, err
 	}
-	return records.Open(q.ctx, q.kafka, name)
+	return records.Open(q.ctx, q.kafka, q.schemas, name)
 }
 
 func parseNumber(name, text string, least, most int64) (int64, error) {
@@ -138,21 +139,31 @@ func serveDownload(q *request) error {
 	return nil
 }
 
-// serveProduce takes keys and values in base64, or null.
+// serveProduce takes keys and values in base64, or null. One with a schema is JSON.
 func serveProduce(q *request) error {
 	var body struct {
 		Partition  *int32
 		Key, Value []byte
 		Headers    []batch.Header
+
+		KeySchema, ValueSchema *schema.Choice
 	}
 	if err := readJSON(q.r, bodyBytesMax, &body); err != nil {
 		return err
 	}
-	topic, err := q.topic()
+	topic, err := q.writableTopic()
 	if err != nil {
 		return err
 	}
-	record := batch.Record{Key: body.Key, Value: body.Value, Headers: body.Headers}
+	record := batch.Record{Headers: body.Headers}
+	record.Key, err = q.encode(topic.Topic, schema.Key, body.KeySchema, body.Key)
+	if err != nil {
+		return err
+	}
+	record.Value, err = q.encode(topic.Topic, schema.Value, body.ValueSchema, body.Value)
+	if err != nil {
+		return err
+	}
 	partition, offset, err := topic.Produce(q.ctx, body.Partition, record)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/broker/console/records"
 	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/internal/schema"
 )
 
 func values(list []records.Record) (out []string) {
@@ -87,7 +88,7 @@ func TestPagesListEveryRecordOnceInOrder(t *testing.T) {
 	assert.Equal(t, []string{"v391", "v397"}, values(b.readAll("records?topic=t&partition=1,1&from=-2")))
 	assert.Empty(t, b.readAll("records?topic=t&from=2999-01-01"))
 
-	topic, err := records.Open(t.Context(), client, "t")
+	topic, err := records.Open(t.Context(), client, schema.Absent("none"), "t")
 	require.NoError(t, err)
 	for _, from := range []*kafkaops.Position{nil, {}} { // a budget of one byte still gets on
 		q := records.Query{Partitions: []int32{0, 1, 2}, From: from, Limit: 7, Budget: 1}
@@ -177,7 +178,7 @@ func TestABusyTopicWithoutTransactionsIsStableToItsEnd(t *testing.T) {
 	busy := afterListOffsets(func() {
 		assert.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 	})
-	topic, err := records.Open(t.Context(), r.client("", kgo.WithHooks(busy)), "t")
+	topic, err := records.Open(t.Context(), r.client("", kgo.WithHooks(busy)), schema.Absent("none"), "t")
 	require.NoError(t, err)
 	bounds := topic.Bounds(t.Context(), []int32{0})[0]
 	require.NoError(t, bounds.Err)

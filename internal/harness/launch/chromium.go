@@ -35,6 +35,15 @@ type devToolsParams struct {
 	Y          float64 `json:"y,omitempty"`
 	Button     string  `json:"button,omitempty"`
 	ClickCount int     `json:"clickCount,omitempty"`
+
+	*viewport
+}
+
+type viewport struct {
+	Width  int  `json:"width"`
+	Height int  `json:"height"`
+	Scale  int  `json:"deviceScaleFactor"`
+	Mobile bool `json:"mobile"`
 }
 
 type devToolsCommand struct {
@@ -122,6 +131,13 @@ func (c *Chromium) DoubleClick(x, y float64) error {
 		}
 	}
 	return nil
+}
+
+// Resize sets the size of the page, in CSS pixels.
+func (c *Chromium) Resize(width, height int) error {
+	size := &viewport{Width: width, Height: height, Scale: 1}
+	_, err := c.call("Emulation.setDeviceMetricsOverride", devToolsParams{viewport: size})
+	return err
 }
 
 // Screenshot writes the visible part of the page to a PNG file.

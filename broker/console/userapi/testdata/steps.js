@@ -45,6 +45,13 @@ function intercept(respond) {
   return () => { window.fetch = real; };
 }
 
+// inSight returns the first cell of a column, which must show without scrolling sideways.
+function inSight(column) {
+  const [cell] = all(`td[data-label=${column}]`), {left, right} = cell.getBoundingClientRect();
+  if (left < 0 || right > innerWidth || right - left < 20) throw new Error(`${column} is from ${left} to ${right}`);
+  return cell;
+}
+
 const failRecords = status => intercept(path => path.endsWith('/records') ? new Response(`failure ${status}`, {status}) : null);
 
 const steps = {
@@ -116,7 +123,62 @@ const steps = {
     await see('The record is stored at');
     await rows(1);
   },
+  async paused() {
+    await click('Pause');
+    await see('The tail is paused.');
+    let reads = 0;
+    const restore = intercept(path => { reads += path.endsWith('/records'); });
+    await click('Produce');
+    type('value', 'héllo twice');
+    await click('Produce');
+    await until('the form to close', () => !all('dialog').length);
+    await new Promise(resolve => setTimeout(resolve, 2500)); // in which a tail reads twice
+    restore();
+    if (reads) throw new Error('the tail goes on');
+    await click('Resume');
+    await rows(2);
+  },
+  async schemas() {
+    await open('#/records?name=avro');
+    await see('searched only as bytes, such as those of schema 999');
+    await expand('hex 00');
+    await see('Not decoded with schema 999: the registry does not have it.');
+    await expand('"state":"PAID"');
+    await see('"id": 4611686018427387905,');
+    await see('The JSON is decoded with Avro schema');
+    await expand('order_id');
+    await see('message shop.Order');
+  },
+  async escapes() {
+    await open('#/records?name=avro&contains=Renée');
+    await rows(1);
+    await expand('Renée');
+    await see('{\n  "from": "Python",\n  "name": "Renée 😀 \\u202e\\u0022"');
+    await open('#/records?name=avro&partition=5');
+    await see('Topic avro has no partition 5');
+  },
+  async produceWithSchema() {
+    await open('#/records?name=avro');
+    await click('Produce');
+    await see('avro-value has Avro schema');
+    type('value', '{"id": 8}');
+    await click('Produce');
+    await see('does not fit Avro schema');
+  },
+  async narrowRecords() {
+    type('value', '{"id": 8, "customer": {"name": "Ann"}}');
+    await click('Produce');
+    await expand('"note":null,"state":"NEW"');
+    await see('The JSON is decoded');
+    inSight('Value').scrollIntoView({block: 'center'});
+  },
+  async narrowGroup() {
+    await open('#/group?name=billing');
+    await see('High watermark');
+    inSight('Lag');
+  },
   async unknownOutcome() {
+    await open('#/records?name=orders');
     const lost = () => { throw new TypeError('Failed to fetch'); };
     for (const respond of [lost, () => new Response('<h1>Bad Gateway</h1>', {status: 502}), () => new Response('{"par')]) {
       const restore = intercept(path => path.endsWith('/produce') ? respond() : null);
@@ -179,6 +241,7 @@ const steps = {
   },
   async created() {
     await click('Reset 1 partition');
+    await see('The offsets of billing are reset in 1 partition.');
     await until('the new offset', () => !all('dialog').length && all('td').some(td => td.textContent === '13'));
     await click('Transactions');
     await see('checkout-1');

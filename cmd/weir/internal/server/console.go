@@ -1,12 +1,15 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"log/slog"
+	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/console/userapi"
 	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/httpwire"
 )
 
 const (
@@ -41,10 +45,14 @@ func addConsole(mux *http.ServeMux, prices cost.Prices, current func() *node.Nod
 // addConsoleUsers adds the routes that act as a weir user.
 func addConsoleUsers(
 	mux *http.ServeMux, addr string, security httpSecuritySettings, log *slog.Logger, current func() *node.Node,
-) {
+) error {
+	schemas, err := security.schemas.open(log)
+	if err != nil {
+		return err
+	}
 	mux.Handle(userapi.Prefix, userapi.New(userapi.Config{
 		Log: log, Disabled: security.readOnly, HasToken: security.hasToken(), ExposesPasswords: security.exposesPasswords,
-		NeedsLogin: security.needsToken(addr),
+		NeedsLogin: security.needsToken(addr), Schemas: schemas,
 		Relay: func() userapi.Relay {
 			if n := current(); n != nil {
 				return node.NewConsoleRelay(n)
@@ -52,6 +60,20 @@ func addConsoleUsers(
 			return nil
 		},
 	}))
+	return nil
+}
+
+// consoleURL returns an address for a browser. A port on all interfaces goes by the advertised host.
+func consoleURL(listen string, port int, security httpSecuritySettings) string {
+	host := httpwire.HostOf(listen)
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = cmp.Or(security.advertised, "localhost")
+	}
+	scheme := "http"
+	if security.files.Cert != "" {
+		scheme = "https"
+	}
+	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 // isForConsoleUsers reports whether a path, in its escaped form, is served without the HTTP token. That holds for the

@@ -27,6 +27,7 @@ type httpSide struct {
 	listener net.Listener
 	server   *http.Server
 	ready    atomic.Bool
+	console  string // its URL
 }
 
 // startHTTP listens on addr; an empty addr gives a side that does nothing.
@@ -44,7 +45,9 @@ func startHTTP(
 	mux := http.NewServeMux()
 	addHealthRoutes(mux, s.ready.Load, current)
 	addConsole(mux, prices, current)
-	addConsoleUsers(mux, addr, security, log, current)
+	if err := addConsoleUsers(mux, addr, security, log, current); err != nil {
+		return nil, err
+	}
 	mux.Handle(metricsPath, metricsHandler(reg, current))
 	mux.Handle("GET "+UsagePath, UsageHandler(current))
 	mux.Handle("GET "+cli.StatusPath, statusHandler(current))
@@ -68,6 +71,7 @@ func startHTTP(
 		l = tls.NewListener(l, s.server.TLSConfig)
 	}
 	s.listener = l
+	s.console = consoleURL(addr, l.Addr().(*net.TCPAddr).Port, security)
 	go s.server.Serve(l)
 	return s, nil
 }

@@ -34,6 +34,7 @@ type httpSecuritySettings struct {
 	exposesPasswords bool   // see userapi.Config
 	anonymous        bool   // --allow-anonymous names this port
 	advertised       string // the host of --advertise
+	schemas          consoleSchemaSettings
 }
 
 func (s *httpSecuritySettings) flags(f *pflag.FlagSet) {
@@ -43,11 +44,15 @@ func (s *httpSecuritySettings) flags(f *pflag.FlagSet) {
 		"FILE with the token for every HTTP route but /readyz, /livez and the console's /login; reloaded when it changes")
 	f.BoolVar(&s.readOnly, "http-read-only", false, "disable the console's logins, records and changes")
 	f.StringVar(&s.token, "http-token", "", "the HTTP token itself; set it as WEIR_HTTP_TOKEN, since ps shows flags")
+	s.schemas.flags(f)
 }
 
 func (s httpSecuritySettings) hasToken() bool { return s.token != "" || s.tokenFile != "" }
 
 func (s httpSecuritySettings) validate(addr string) error {
+	if err := s.schemas.validate(addr != "" && !s.readOnly); err != nil {
+		return err
+	}
 	switch {
 	case (s.files.Cert == "") != (s.files.Key == ""):
 		return errors.New("--http-tls-cert and --http-tls-key must be set together")

@@ -130,15 +130,15 @@ func runServer(c *serverConfig) error {
 	defer serveRecovery(h, n, c.Data)()
 	current.Store(n)
 	side.ready.Store(true)
-	c.printReady(n, start)
+	c.printReady(n, side, start)
 	return waitForEnd(real, n, side, signals, c.Drain, &noticed{notice, c.elastic.aws.watchNotice(real), c.NoticeDrain})
 }
 
-func (c *serverConfig) printReady(n *node.Node, start time.Time) {
+func (c *serverConfig) printReady(n *node.Node, side *httpSide, start time.Time) {
 	printProtocolListeners(n.Broker())
-	fmt.Printf("weir ready: kafka %s, http %s, data %s, cluster %s, node %d, %s%s in %s\n",
-		orNone(n.Advertised()), orNone(c.HTTP), c.Data, n.ClusterID(), n.ID(), c.clusterLine(), n.RecoveredLine(),
-		time.Since(start).Round(time.Millisecond))
+	fmt.Printf("weir ready: kafka %s, http %s, console %s, data %s, cluster %s, node %d, %s%s in %s\n",
+		orNone(n.Advertised()), orNone(c.HTTP), orNone(side.console), c.Data, n.ClusterID(), n.ID(), c.clusterLine(),
+		n.RecoveredLine(), time.Since(start).Round(time.Millisecond))
 }
 
 // clusterLine is what the ready line of a node of a cluster says besides.

@@ -33,6 +33,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 		"max-partitions-per-page"},
 	{"Balancing and autoscaling", "balance* gather-* capacity load-interval scale* fleet* instance-id spot notice-* " +
 		"aws-* kubernetes-*"},
+	{"Schemas in the console", "schema-registry*"},
 	{"Tracing", "trace-*"},
 	{"Recovery", "adopt-* abandon-wal-store ignore-cluster"},
 	{"Testing", "fault-plan allow-faults"},
