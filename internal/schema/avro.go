@@ -32,7 +32,8 @@ func parseAvro(s *source, opts ...avro.SchemaOpt) (*avro.Schema, error) {
 			continue
 		}
 		parsed[i.text] = true
-		if _, err := types.Parse(i.text, opts...); err != nil {
+		_, err := types.Parse(i.text, opts...)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", i.name, err)
 		}
 	}
@@ -154,7 +155,8 @@ func (e *Encoder) useAvro(s *source) error {
 	mayHaveDecimals := strings.Contains(schema.String(), "decimal")
 	e.encode = func(out, text []byte) ([]byte, error) {
 		var value any
-		if err := schema.DecodeJSON(text, &value, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
+		err := schema.DecodeJSON(text, &value, avro.TaggedUnions(), avro.RejectUnknownKeys())
+		if err != nil {
 			return nil, err
 		}
 		if mayHaveDecimals {

@@ -59,21 +59,37 @@ func TestAgreesWithConfluentsSerializers(t *testing.T) {
 	}
 }
 
-func TestEncodesAndDecodes(t *testing.T) {
+// roundTrip is JSON that comes back as want.
+type roundTrip struct {
+	name              string
+	schema            sr.Schema
+	message, in, want string
+}
+
+func checkRoundTrips(t *testing.T, r *Registry, server *schematest.Registry, cases []roundTrip) {
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			server.Add(c.name, c.schema)
+			e, err := r.Encoder(t.Context(), Choice{Schema: c.name, Message: c.message})
+			require.NoError(t, err)
+			field, err := e.Encode([]byte(c.in))
+			require.NoError(t, err)
+			decoded := r.Decode(t.Context(), field, nil)
+			require.NoError(t, decoded.Err)
+			require.Equal(t, c.want, string(decoded.JSON))
+			require.Equal(t, e.Info, decoded.Info)
+		})
+	}
+}
+
+func TestAvroRoundTrips(t *testing.T) {
 	r, server := start(t)
-	server.Add("base", protoSchema(`package p; message Base { int32 n = 1; }`))
-	server.Add("left", protoSchema(`import "base.proto"; message Left { p.Base b = 1; }`, ref("base.proto", "base")))
 	server.Add("inner", avroSchema(`{"type":"record","name":"I","namespace":"a.b","fields":[
 		{"name":"z","type":{"type":"record","name":"J","fields":[{"name":"y","type":"int"},{"name":"x","type":"int"}]}},
 		{"name":"a","type":"J"}]}`))
 	const ordered = `[{"z":{"y":1,"x":2},"a":{"y":3,"x":4}}]`
 	const logical = `{"d":-1.5,"e":2.0,"u":"0123456789abcdef","p":"abcdefghijkl","t":20000}`
-	server.Add("name", jsonSchema(`{"type":"string"}`))
-	for _, c := range []struct {
-		name              string
-		schema            sr.Schema
-		message, in, want string
-	}{
+	checkRoundTrips(t, r, server, []roundTrip{
 		{"a long keeps its digits", avroSchema(`"long"`), "", `9007199254740993`, `9007199254740993`},
 		{
 			"a default", avroSchema(`{"type":"record","name":"R","fields":[{"name":"b","type":"int","default":1},
@@ -88,16 +104,26 @@ func TestEncodesAndDecodes(t *testing.T) {
 		{"a tagged union", avroSchema(`["null","int","string"]`), "", `{"string":"x"}`, `"x"`},
 		{"a bare decimal", avroSchema(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}`), "", `1.5`, `1.50`},
 		{"a big-decimal", avroSchema(`{"type":"bytes","logicalType":"big-decimal"}`), "", `-0.125`, `-0.125`},
-		{"an invalid decimal", avroSchema(`{"type":"fixed","name":"F","size":1,"logicalType":"big-decimal"}`), "", `"a"`, `"a"`},
+		{"no decimal", avroSchema(`{"type":"fixed","name":"F","size":1,"logicalType":"big-decimal"}`), "", `"a"`, `"a"`},
 		{"a map", avroSchema(`{"type":"map","values":"float"}`), "", `{"b":0.1,"a":"NaN"}`, `{"a":"NaN","b":0.1}`},
 		{
 			"the other logical types", avroSchema(`{"type":"error","name":"R","fields":[
-				{"name":"d","type":["null",{"type":"fixed","name":"D","size":2,"logicalType":"decimal","precision":4,"scale":1}]},
+				{"name":"d","type":["null",
+					{"type":"fixed","name":"D","size":2,"logicalType":"decimal","precision":4,"scale":1}]},
 				{"name":"e","type":"D"},
 				{"name":"u","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}},
 				{"name":"p","type":{"type":"fixed","name":"P","size":12,"logicalType":"duration"}},
 				{"name":"t","type":{"type":"int","logicalType":"date"}}]}`), "", logical, logical,
 		},
+	})
+}
+
+func TestJSONAndProtobufRoundTrips(t *testing.T) {
+	r, server := start(t)
+	server.Add("base", protoSchema(`package p; message Base { int32 n = 1; }`))
+	server.Add("left", protoSchema(`import "base.proto"; message Left { p.Base b = 1; }`, ref("base.proto", "base")))
+	server.Add("name", jsonSchema(`{"type":"string"}`))
+	checkRoundTrips(t, r, server, []roundTrip{
 		{"JSON on one line", jsonSchema(`{}`), "", "{\n \"z\": 1.10, \"a\": \"<\"\n}", `{"z":1.10,"a":"<"}`},
 		{
 			"a reference below an $id",
@@ -127,19 +153,7 @@ func TestEncodesAndDecodes(t *testing.T) {
 			"an Any", protoSchema(`import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; int32 n = 2; }`),
 			"", `{"a":{"@type":"x/M","n":3}}`, `{"a":{"@type":"x/M","n":3},"n":0}`,
 		},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			server.Add(c.name, c.schema)
-			e, err := r.Encoder(t.Context(), Choice{Schema: c.name, Message: c.message})
-			require.NoError(t, err)
-			field, err := e.Encode([]byte(c.in))
-			require.NoError(t, err)
-			decoded := r.Decode(t.Context(), field, nil)
-			require.NoError(t, decoded.Err)
-			require.Equal(t, c.want, string(decoded.JSON))
-			require.Equal(t, e.Info, decoded.Info)
-		})
-	}
+	})
 }
 
 func TestFieldsThatNameNoSchemaAreLeftAlone(t *testing.T) {

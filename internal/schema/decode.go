@@ -107,7 +107,8 @@ func (r *Registry) decode(ctx context.Context, id identity, f frame, info *Info)
 	if r.absent != nil {
 		return nil, r.absent
 	}
-	if err := r.checkSize(f.payload); err != nil {
+	err = r.checkSize(f.payload)
+	if err != nil {
 		return nil, err
 	}
 	e := r.cache.get(ctx, id, r.load)

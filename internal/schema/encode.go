@@ -121,10 +121,12 @@ func (r *Registry) choose(ctx context.Context, choice string) (sr.SubjectSchema,
 // Encode converts a JSON text to a field in Confluent's framing.
 func (e *Encoder) Encode(text []byte) (_ []byte, err error) {
 	defer contain(&err)
-	if err := e.registry.checkSize(text); err != nil {
+	err = e.registry.checkSize(text)
+	if err != nil {
 		return nil, err
 	}
-	if err := checkJSON(text, budget(expansionMax*e.registry.fieldBytesMax)); err != nil {
+	err = checkJSON(text, budget(expansionMax*e.registry.fieldBytesMax))
+	if err != nil {
 		return nil, fmt.Errorf("%s takes JSON, in which text has quotation marks: %s", e, oneLine(err))
 	}
 	out := append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...)

@@ -53,7 +53,8 @@ func checkJSON(text []byte, room budget) error {
 		case token.Kind() == '{':
 			cost = containerBytes
 		}
-		if err := room.spend(cost); err != nil {
+		err = room.spend(cost)
+		if err != nil {
 			return err
 		}
 	}
@@ -79,7 +80,8 @@ func (e *Encoder) useJSON(s *source) error {
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft7) // as in Confluent's serializers
 	compiler.UseLoader(referenceLoader(s.imports))
-	if err := compiler.AddResource(rootURL, root); err != nil {
+	err = compiler.AddResource(rootURL, root)
+	if err != nil {
 		return invalidSchema(err)
 	}
 	schema, err := compiler.Compile(rootURL)
@@ -91,7 +93,8 @@ func (e *Encoder) useJSON(s *source) error {
 		if err != nil {
 			return nil, err
 		}
-		if err := schema.Validate(value); err != nil {
+		err = schema.Validate(value)
+		if err != nil {
 			_, causes, _ := strings.Cut(err.Error(), "\n- ") // the first line only names rootURL
 			return nil, errors.New(strings.ReplaceAll(causes, "\n- ", "; "))
 		}

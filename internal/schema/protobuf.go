@@ -37,11 +37,13 @@ func (c *protobufCodec) decode(f frame, room *budget, info *Info) ([]byte, error
 	}
 	info.Message = string(kind.FullName())
 	scan := wireScan{types: c.types, room: room}
-	if err := scan.message(kind, f.payload, 1); err != nil {
+	err = scan.message(kind, f.payload, 1)
+	if err != nil {
 		return nil, err
 	}
 	message := dynamicpb.NewMessage(kind)
-	if err := (proto.UnmarshalOptions{Resolver: c.types}).Unmarshal(f.payload, message); err != nil {
+	err = proto.UnmarshalOptions{Resolver: c.types}.Unmarshal(f.payload, message)
+	if err != nil {
 		return nil, err
 	}
 	text, err := protojson.MarshalOptions{Resolver: c.types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(message)
@@ -127,7 +129,8 @@ func (e *Encoder) useProtobuf(ctx context.Context, s *source, name string) ([]in
 	e.Message = string(kind.FullName())
 	e.encode = func(out, text []byte) ([]byte, error) {
 		message := dynamicpb.NewMessage(kind.MessageDescriptor)
-		if err := (protojson.UnmarshalOptions{Resolver: c.types}).Unmarshal(text, message); err != nil {
+		err := protojson.UnmarshalOptions{Resolver: c.types}.Unmarshal(text, message)
+		if err != nil {
 			return nil, err
 		}
 		// Equal keys must give equal bytes, to reach the same partition.

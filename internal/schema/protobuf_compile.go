@@ -66,7 +66,8 @@ func compileProtobuf(ctx context.Context, s *source) (*protobufCodec, error) {
 		return nil, err
 	}
 	var files protoregistry.Files
-	if err := register(&files, compiled[0]); err != nil {
+	err = register(&files, compiled[0])
+	if err != nil {
 		return nil, err
 	}
 	hasMapSyntax := mapSyntax.MatchString(s.Schema.Schema)
@@ -125,11 +126,13 @@ func addJSONNames(messages []*descriptorpb.DescriptorProto) {
 
 // register adds a file and all that it imports, so that an Any or an extension may be of any of their types.
 func register(files *protoregistry.Files, file protoreflect.FileDescriptor) error {
-	if _, err := files.FindFileByPath(file.Path()); err == nil {
+	_, err := files.FindFileByPath(file.Path())
+	if err == nil {
 		return nil
 	}
 	for i := range file.Imports().Len() {
-		if err := register(files, file.Imports().Get(i).FileDescriptor); err != nil {
+		err := register(files, file.Imports().Get(i).FileDescriptor)
+		if err != nil {
 			return err
 		}
 	}

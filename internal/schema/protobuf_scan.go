@@ -22,7 +22,8 @@ func (s *wireScan) message(kind protoreflect.MessageDescriptor, data []byte, dep
 	for i := range kind.Fields().Len() { // the JSON has the fields with default values too
 		cost += len(kind.Fields().Get(i).Name()) + len(`"":false,`)
 	}
-	if err := s.room.spend(cost); err != nil {
+	err := s.room.spend(cost)
+	if err != nil {
 		return err
 	}
 	var packed anyMessage
@@ -33,7 +34,8 @@ func (s *wireScan) message(kind protoreflect.MessageDescriptor, data []byte, dep
 		}
 		content := contentOf(data[:size])
 		data = data[size:]
-		if err := s.field(s.find(kind, number), wireType, content, depth); err != nil {
+		err := s.field(s.find(kind, number), wireType, content, depth)
+		if err != nil {
 			return err
 		}
 		if wireType == protowire.BytesType {
@@ -47,7 +49,8 @@ func (s *wireScan) message(kind protoreflect.MessageDescriptor, data []byte, dep
 	if err != nil {
 		return nil //nolint:nilerr // the conversion to JSON reports it, unless the Any is empty
 	}
-	if err := s.room.spend(len(packed.value)); err != nil { // each level copies it
+	err = s.room.spend(len(packed.value))
+	if err != nil { // each level copies it
 		return err
 	}
 	return s.message(inner.Descriptor(), packed.value, depth+1)

@@ -63,7 +63,8 @@ func Open(cfg Config) (*Registry, error) {
 		return nil, errURL
 	}
 	for _, address := range urls {
-		if err := cfg.checkURL(address); err != nil {
+		err := cfg.checkURL(address)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -195,7 +196,8 @@ func (r *Registry) withReferences(ctx context.Context, root sr.Schema) (*source,
 			if err != nil {
 				return fmt.Errorf("its reference to version %d of %.200q: %w", ref.Version, ref.Subject, explain(err))
 			}
-			if err := visit(target.Schema); err != nil {
+			err = visit(target.Schema)
+			if err != nil {
 				return err
 			}
 			s.imports = append(s.imports, imported{ref.Name, target.Schema.Schema})

@@ -4,12 +4,7 @@ import {dialog, field, input, pairs, problem, select, textarea, valuesOf} from '
 import {encode} from './payload.js';
 import {alter, get} from './table.js';
 
-/**
- * The controls of a key or a value.
- * @typedef {object} PartControls
- * @property {Element} node
- * @property {(found: DefaultSchema) => void} offerSchema
- */
+/** @typedef {{node: Element, offerSchema: (found: DefaultSchema) => void}} PartControls */
 
 /**
  * @param {string} topic
@@ -64,24 +59,21 @@ const choiceOf = (values, part) => values[`${part}Format`] === 'schema'
 export function produce(topic, done) {
   const key = partControls(topic, 'Key', input('key'), 'null');
   const value = partControls(topic, 'Value', textarea('value', {rows: 7, autofocus: ''}), 'text');
-  /** @type {Promise<void> | null} */
-  let lookup = null;
-  // A failed lookup is repeated with the next attempt, so that no record is sent in ignorance of the topic's schema.
-  const lookUp = () => lookup ??= get('user/schemas', {topic}).then(found => {
+  async function offerSchemas() {
+    const found = await get('user/schemas', {topic});
     if (!found) return;
     key.offerSchema(found.key);
     value.offerSchema(found.value);
-  }, error => {
-    lookup = null;
-    throw error;
-  });
-  lookUp().catch(() => {}); // the submission reports it
+  }
+  let lookup = offerSchemas();
+  lookup.catch(() => {}); // the submission reports it
   dialog(`Produce to ${topic}`, [
     key.node, value.node,
     field('Headers', textarea('headers', {rows: 2, placeholder: 'name=value'}), 'One on each line.'),
     field('Partition', input('partition', {type: 'number', min: 0, max: 2 ** 31 - 1, placeholder: 'By the key’s hash, or any'})),
   ], 'Produce', async (_, confirm) => {
-    await lookUp();
+    lookup = lookup.catch(offerSchemas); // no record is sent in ignorance of the topic's schema
+    await lookup;
     const v = valuesOf(/** @type {Tag<'form'>} */ (confirm.form)); // the lookup may have changed the formats
     done(await alter('user/produce', {topic}, {
       key: encode(v.key, v.keyFormat, 'key'), value: encode(v.value, v.valueFormat, 'value'),

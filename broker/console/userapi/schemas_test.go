@@ -31,13 +31,14 @@ func TestRecordsAreShownAndSearchedDecoded(t *testing.T) {
 	b := r.browser()
 	b.create("t", 1, nil)
 	order, refund := registry.Sample("avro"), registry.Sample("protobuf-header")
+	unknown := []byte("\x00\x00\x00\x03\xe7?")
 	r.produce(r.client(""),
 		&kgo.Record{Topic: "t", Key: registry.Sample("avro-string").Value, Value: order.Value},
 		&kgo.Record{Topic: "t", Value: refund.Value, Headers: []kgo.RecordHeader{
 			{Key: schema.Value.Header(), Value: refund.Header},
 		}},
 		&kgo.Record{Topic: "t", Value: []byte(`{"name": "Jos\u00e9"}`)},
-		&kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x03\xe7?")})
+		&kgo.Record{Topic: "t", Value: unknown})
 	for _, c := range []struct {
 		filter, text string
 		offsets      []int64
@@ -58,7 +59,7 @@ func TestRecordsAreShownAndSearchedDecoded(t *testing.T) {
 	}
 	const reason = "schema 999: the registry does not have it"
 	assert.Equal(t, reason, ask[records.Page](b, "records?topic=t&contains=absent", nil).Undecoded)
-	assert.Equal(t, &records.Bytes{Size: 6, Data: []byte("\x00\x00\x00\x03\xe7?"), Schema: &schema.Info{ID: 999, Error: reason}},
+	assert.Equal(t, &records.Bytes{Size: 6, Data: unknown, Schema: &schema.Info{ID: 999, Error: reason}},
 		ask[records.Record](b, "record?topic=t&partition=0&offset=3", nil).Value)
 	value := ask[records.Record](b, "record?topic=t&partition=0&offset=0", nil).Value
 	assert.Equal(t, order.JSON, string(value.Decoded.Data))

@@ -12,13 +12,15 @@ import sys
 import sysconfig
 import tempfile
 import uuid
+from collections.abc import Iterator
 from pathlib import Path
+from types import ModuleType
 
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
-from confluent_kafka.serialization import MessageField, SerializationContext
+from confluent_kafka.serialization import MessageField, SerializationContext, Serializer
 from google.protobuf.json_format import ParseDict
 from grpc_tools import protoc
 
@@ -73,9 +75,11 @@ PROTO_FILES = {
 }
 IN_HEADER = {"schema.id.serializer": header_schema_id_serializer}
 
+# A topic, a serializer, a value, and the JSON that weir should show if that differs from the value.
+type Case = tuple[str, Serializer, object, object]
 
-def avro_samples(registry):
-    """Yields a topic, a serializer, a value, and the JSON that weir should show if that differs from the value."""
+
+def avro_samples(registry: SchemaRegistryClient) -> Iterator[Case]:
     registry.register_schema("avro-customer", Schema(json.dumps(AVRO_CUSTOMER), "AVRO"))
     schema = Schema(json.dumps(AVRO_ORDER), "AVRO", [SchemaReference("shop.Customer", "avro-customer", 1)])
     order = {"id": 2**62 + 1, "customer": {"name": "José"}, "note": "ring", "state": "PAID"}
@@ -90,13 +94,13 @@ def avro_samples(registry):
     yield "avro-types", AvroSerializer(registry, json.dumps(AVRO_TYPES)), value, shown
 
 
-def json_samples(registry):
+def json_samples(registry: SchemaRegistryClient) -> Iterator[Case]:
     registry.register_schema("json-customer", Schema(json.dumps(JSON_CUSTOMER), "JSON"))
     schema = Schema(json.dumps(JSON_ORDER), "JSON", [SchemaReference("customer.json", "json-customer", 1)])
     yield "json", JSONSerializer(schema, registry), {"id": 7, "customer": {"name": "José"}}, None
 
 
-def compile_protobuf():
+def compile_protobuf() -> ModuleType:
     with tempfile.TemporaryDirectory() as folder:
         for name, text in PROTO_FILES.items():
             Path(folder, name).write_text(text)
@@ -107,7 +111,7 @@ def compile_protobuf():
         return importlib.import_module("order_pb2")
 
 
-def protobuf_samples(registry):
+def protobuf_samples(registry: SchemaRegistryClient) -> Iterator[Case]:
     types = compile_protobuf()
     order = {"order_id": "7", "customer": {"name": "José"}, "at": "2026-01-01T00:00:00Z"}
     order |= {"total": {"currency_code": "EUR", "units": "3", "nanos": 0}, "counts": {"tea": 2}, "paid": False}
@@ -120,7 +124,7 @@ def protobuf_samples(registry):
         yield topic, ProtobufSerializer(kind, registry, conf), ParseDict(shown, kind()), shown
 
 
-def serialize(topic, serializer, value, shown):
+def serialize(topic: str, serializer: Serializer, value: object, shown: object) -> dict[str, str]:
     context = SerializationContext(topic, MessageField.VALUE, [])
     sample = {"topic": topic, "value": base64.b64encode(serializer(value, context)).decode()}
     sample["json"] = json.dumps(shown or value, ensure_ascii=False, separators=(",", ":"))
@@ -131,7 +135,7 @@ def serialize(topic, serializer, value, shown):
     return sample
 
 
-def main():
+def main() -> None:
     registry = SchemaRegistryClient.new_client({"url": "mock://"})
     cases = [*avro_samples(registry), *json_samples(registry), *protobuf_samples(registry)]
     records = [serialize(*case) for case in cases]

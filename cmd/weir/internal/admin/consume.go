@@ -265,7 +265,8 @@ func (c *consumer) print(ctx context.Context, fetches kgo.Fetches) (bool, error)
 		}
 		read = append(read, r)
 		if len(text) > outputBytesMax {
-			if _, err := c.out.Write(text); err != nil {
+			_, err := c.out.Write(text)
+			if err != nil {
 				return true, err
 			}
 			text = text[:0]
@@ -277,7 +278,8 @@ func (c *consumer) print(ctx context.Context, fetches kgo.Fetches) (bool, error)
 	if len(read) == 0 {
 		return false, stopped
 	}
-	if _, err := c.out.Write(text); err != nil {
+	_, err := c.out.Write(text)
+	if err != nil {
 		return true, err
 	}
 	return true, errors.Join(stopped, c.commit(ctx, read))

@@ -23,7 +23,8 @@ const (
 
 // openRegistry returns nil if the command has no registry.
 func openRegistry(o *cli.RegistryOptions) (*schema.Registry, error) {
-	if err := o.ReadEnvironment(); err != nil {
+	err := o.ReadEnvironment()
+	if err != nil {
 		return nil, err
 	}
 	return o.Open(schemaFieldBytesMax, nil)

@@ -47,7 +47,8 @@ if the registry has it. Keys use TOPIC-key.`,
 			if err = cmp.Or(err, t.complete(args[0], headers)); err != nil {
 				return err
 			}
-			if err := schemas.complete(cmd, &t); err != nil {
+			err = schemas.complete(cmd, &t)
+			if err != nil {
 				return err
 			}
 			err = cli.WithClient(cmd, &conn, func(ctx context.Context, client *kgo.Client) error {

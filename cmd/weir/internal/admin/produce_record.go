@@ -75,7 +75,8 @@ func (t *recordTemplate) record(in line) (*kgo.Record, error) {
 	var keyErr, valueErr error
 	r.Key, keyErr = encodePart(t.keyEncoder, schema.Key, in, r.Key)
 	r.Value, valueErr = encodePart(t.valueEncoder, schema.Value, in, r.Value)
-	if err := cmp.Or(keyErr, valueErr); err != nil {
+	err := cmp.Or(keyErr, valueErr)
+	if err != nil {
 		return nil, err
 	}
 	room := t.batchMax - batchOverhead

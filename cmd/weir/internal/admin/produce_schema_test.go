@@ -36,7 +36,8 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 	require.Equal(t, string(order.Value)+"\n", plain.Run("consume avro -e -c 1"))
 	require.Equal(t, `"a"=`+order.JSON+"\n\"b\"=\n", weir.Run("consume avro -e -K ="))
 	require.Equal(t, "\x02a", weir.Run("consume avro -e -c 1 -f %k --decode value")[5:])
-	require.Regexp(t, `"key":"\\"a\\"".*"valueSchema":{"id":\d+,"type":"Avro"}}\n.*"value":null,"headers":\[\],"keySchema"`,
+	require.Regexp(t,
+		`"key":"\\"a\\"".*"valueSchema":{"id":\d+,"type":"Avro"}}\n.*"value":null,"headers":\[\],"keySchema"`,
 		weir.Run("consume avro -e --json"))
 
 	weir.Write(`{"reason":"late"}`, "produce", "mixed", "--value-schema", "protobuf-value:1", "--value-message", "Refund")

@@ -117,7 +117,8 @@ func ApplyProfile(cmd *cobra.Command, brokers string) (ProfileUse, error) {
 			if flag == nil { // only some commands use a schema registry
 				continue
 			}
-			if err := flag.Value.Set(value); err != nil {
+			err := flag.Value.Set(value)
+			if err != nil {
 				return use, fmt.Errorf("%s: %s: %w", p.Path, name, err)
 			}
 		}

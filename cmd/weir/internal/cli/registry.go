@@ -63,11 +63,11 @@ func (o *RegistryOptions) Validate() error {
 
 // Open returns nil if the options name no registry. It reads their files, and sends no request.
 func (o *RegistryOptions) Open(fieldBytesMax int, log *slog.Logger) (*schema.Registry, error) {
-	if err := o.Validate(); err != nil || !o.Enabled() {
+	err := o.Validate()
+	if err != nil || !o.Enabled() {
 		return nil, err
 	}
 	cfg := schema.Config{URLs: o.urls, User: o.user, FieldBytesMax: fieldBytesMax}
-	var err error
 	switch {
 	case o.passwordFile != "":
 		cfg.Secret, err = followSecret("schema-registry-password-file", o.passwordFile)

@@ -45,7 +45,8 @@ func startHTTP(
 	mux := http.NewServeMux()
 	addHealthRoutes(mux, s.ready.Load, current)
 	addConsole(mux, prices, current)
-	if err := addConsoleUsers(mux, addr, security, log, current); err != nil {
+	err := addConsoleUsers(mux, addr, security, log, current)
+	if err != nil {
 		return nil, err
 	}
 	mux.Handle(metricsPath, metricsHandler(reg, current))

@@ -50,7 +50,8 @@ func (s *httpSecuritySettings) flags(f *pflag.FlagSet) {
 func (s httpSecuritySettings) hasToken() bool { return s.token != "" || s.tokenFile != "" }
 
 func (s httpSecuritySettings) validate(addr string) error {
-	if err := s.schemas.validate(addr != "" && !s.readOnly); err != nil {
+	err := s.schemas.validate(addr != "" && !s.readOnly)
+	if err != nil {
 		return err
 	}
 	switch {
@@ -61,7 +62,7 @@ func (s httpSecuritySettings) validate(addr string) error {
 	case addr == "" || !s.hasToken():
 		return nil
 	}
-	_, err := s.readToken()
+	_, err = s.readToken()
 	return err
 }
 
