@@ -63,7 +63,7 @@ func TestFailuresOfTheRegistry(t *testing.T) {
 		return func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "you sent "+password, status) }
 	}
 	body := func(text string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
+		return func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, text) }
 	}
 	for _, c := range []struct {
 		handler     http.HandlerFunc
@@ -79,7 +79,7 @@ func TestFailuresOfTheRegistry(t *testing.T) {
 		{http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect).ServeHTTP, "HTTP status 307", true},
 		{
 			func(w http.ResponseWriter, req *http.Request) { // references without end
-				fmt.Fprintf(w, `{"schema":"\"int\"","references":[{"name":"%s+","subject":"%[1]s+","version":1}]}`,
+				_, _ = fmt.Fprintf(w, `{"schema":"\"int\"","references":[{"name":"%s+","subject":"%[1]s+","version":1}]}`,
 					strings.Split(req.URL.Path, "/")[2])
 			}, "200 references", false,
 		},
@@ -128,7 +128,7 @@ func TestASlowLookupOutlastsItsCallerAndIsShared(t *testing.T) {
 	server.Override(func(w http.ResponseWriter, _ *http.Request) {
 		giveUp()
 		<-release
-		fmt.Fprint(w, `{"schema":"\"null\""}`)
+		_, _ = fmt.Fprint(w, `{"schema":"\"null\""}`)
 	})
 	require.ErrorIs(t, r.Decode(impatient, withID(1), nil).Err, errOutOfTime)
 	var waiting sync.WaitGroup

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -28,6 +28,11 @@ func openRegistry(o *cli.RegistryOptions) (*schema.Registry, error) {
 		return nil, err
 	}
 	return o.Open(schemaFieldBytesMax, nil)
+}
+
+// noticesOf writes to standard error. It escapes the text, which may come from a record or a schema.
+func noticesOf(cmd *cobra.Command) *log.Logger {
+	return log.New(cli.EscapingWriter{Writer: cmd.ErrOrStderr()}, "", 0)
 }
 
 // decodeOptions are the flags of consume for schemas.
@@ -56,7 +61,7 @@ func (o *decodeOptions) open(cmd *cobra.Command) (*recordDecoder, error) {
 		return nil, errors.New("--decode needs a registry; set --schema-registry")
 	}
 	return &recordDecoder{
-		registry: registry, parts: o.parts, notices: cli.EscapingWriter{Writer: cmd.ErrOrStderr()},
+		registry: registry, parts: o.parts, notices: noticesOf(cmd),
 		hint: !cmd.Flags().Changed("schema-registry"), said: map[string]bool{},
 	}, nil
 }
@@ -71,7 +76,7 @@ type shownRecord struct {
 type recordDecoder struct {
 	registry *schema.Registry // nil decodes nothing
 	parts    []string
-	notices  io.Writer
+	notices  *log.Logger
 	hint     bool // the user may not know of --schema-registry
 
 	said      map[string]bool
@@ -83,7 +88,7 @@ func (d *recordDecoder) decode(ctx context.Context, r *kgo.Record) shownRecord {
 	if d.registry == nil {
 		if d.hint && schema.Names(r.Value, schemaHeader(r, schema.Value)) {
 			d.hint = false
-			fmt.Fprintln(d.notices, "the values seem to name a schema; set --schema-registry to decode them")
+			d.notices.Println("the values seem to name a schema; set --schema-registry to decode them")
 		}
 		return shownRecord{Record: r}
 	}
@@ -133,7 +138,7 @@ func (d *recordDecoder) say(r *kgo.Record, note string) {
 		return
 	}
 	d.said[note] = true
-	fmt.Fprintf(d.notices, "partition %d, offset %d: %s\n", r.Partition, r.Offset, note)
+	d.notices.Printf("partition %d, offset %d: %s\n", r.Partition, r.Offset, note)
 }
 
 // finish sums up a run. It fails if the registry did, because the same command would then print more at another time.
@@ -145,6 +150,6 @@ func (d *recordDecoder) finish() error {
 	if d.outage != nil {
 		return fmt.Errorf("%s: %w", summary, d.outage)
 	}
-	fmt.Fprintln(d.notices, summary+"; --json gives the reason for each")
+	d.notices.Println(summary + "; --json gives the reason for each")
 	return nil
 }

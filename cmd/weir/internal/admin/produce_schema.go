@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -40,7 +40,7 @@ func (o *encodeOptions) complete(cmd *cobra.Command, t *recordTemplate) error {
 	if err != nil {
 		return err
 	}
-	chooser := encoderChooser{registry, t.topic, cli.EscapingWriter{Writer: cmd.ErrOrStderr()}}
+	chooser := encoderChooser{registry, t.topic, noticesOf(cmd)}
 	switch {
 	case t.separator != "" || t.key != "":
 		t.keyEncoder, err = chooser.choose(cmd.Context(), schema.Key, o.key)
@@ -58,7 +58,7 @@ func (o *encodeOptions) complete(cmd *cobra.Command, t *recordTemplate) error {
 type encoderChooser struct {
 	registry *schema.Registry // may be nil
 	topic    string
-	notices  io.Writer
+	notices  *log.Logger
 }
 
 // choose returns nil for a part that is written as it is. It uses the topic's subject unasked, because a record without
@@ -77,12 +77,12 @@ func (c encoderChooser) choose(ctx context.Context, part schema.Part, given sche
 	encoder, err := c.registry.Encoder(ctx, given)
 	switch {
 	case unasked && errors.Is(err, schema.ErrNoSubject):
-		fmt.Fprintf(c.notices, "the registry has no subject %s, so the %ss are written as they are\n", given.Schema, part)
+		c.notices.Printf("the registry has no subject %s, so the %ss are written as they are\n", given.Schema, part)
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("nothing was written: %w\n--%s-schema names another schema, or %s", err, part, noSchema)
 	}
-	fmt.Fprintf(c.notices, "writing the %ss with %s\n", part, encoder)
+	c.notices.Printf("writing the %ss with %s\n", part, encoder)
 	return encoder, nil
 }
 
