@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 	"uuid"
 
 	"github.com/stretchr/testify/require"
@@ -146,6 +147,45 @@ func TestALogFullOfMetadataRefusesMoreAndLivesOn(t *testing.T) {
 		require.NotEqual(t, metadatapb.Refusal_REFUSAL_FULL, r.GetRefusal(), "there is room again")
 		return err
 	})
+	require.NoError(t, w.Close())
+}
+
+func TestDeletedTopicsArePurgedWhenRoomIsShort(t *testing.T) {
+	w := sim.New(sim.Config{Seed: 1})
+	cfg := controller.Config{LogBytes: 512 << 10, SnapshotBytes: 48 << 10, SlabBytes: 64 << 10}
+	require.NoError(t, w.Do(w.Machine("c0"), func(h host.Host, sc *host.Scope) error {
+		u, err := newUploads(sc, h, cfg, 8)
+		require.NoError(t, err)
+		kept := func() (n int) {
+			u.c.Read(func(s *metadata.State) { n = len(s.KeptTopics()) })
+			return n
+		}
+		for _, name := range []string{"t", "u"} {
+			_, err := u.create(sc, name, 10*int(name[0]))
+			require.NoError(t, err)
+		}
+		doomed := nonce(10 * 'u')
+		steps := []any{
+			&metadatapb.RaiseLevel{Level: uint32(metadata.LevelNewest)}, &metadatapb.MarkDeleting{Id: doomed, Keep: true},
+		}
+		for i := range u.partitions {
+			steps = append(steps, &metadatapb.SealAndOpen{Stream: uint64(u.partitions + 1 + i)})
+		}
+		for _, step := range append(steps, &metadatapb.DeleteTopic{Id: doomed}) {
+			_, err := propose(sc, u.c, metadata.NewCommand(step))
+			require.NoError(t, err)
+		}
+		require.NoError(t, h.Sleep(sc, time.Minute))
+		require.Equal(t, 1, kept())
+
+		require.NoError(t, u.fill(sc))
+		require.NoError(t, h.Sleep(sc, time.Minute))
+		require.Zero(t, kept())
+		hold := &metadatapb.AlterEntities{Entities: []*metadatapb.Entity{metadata.BackupHold{Name: "b"}.Entity()}}
+		_, err = propose(sc, u.c, metadata.NewCommand(hold))
+		require.NoError(t, err, "a backup can still begin")
+		return u.c.Close(sc)
+	}))
 	require.NoError(t, w.Close())
 }
 

@@ -141,6 +141,7 @@ func (e *ender) load(sc *host.Scope) error {
 				e.history.addEntry(entry)
 			}
 		default:
+			l.skipKeptOrdinals()
 			if e.Consistent || !l.truncated {
 				l.takeKeptMarkers()
 			}

@@ -10,6 +10,18 @@ import (
 // A marker for a deleted topic counts as written once the metadata keeps it (rule 126). Its coordinator may long have
 // forgotten the transaction.
 
+// skipKeptOrdinals notes that a transaction which began after an undeletion is none of those that ended before it. The
+// partition lacks the markers of those that had written nothing there.
+func (l *streamLog) skipKeptOrdinals() {
+	for i, t := range l.open {
+		for _, m := range l.kept {
+			if m.GetProducerId() == t.Abort.ProducerID && m.GetEnd() > 0 && t.First >= m.GetEnd() {
+				l.open[i].Abort.Ordinal = max(l.open[i].Abort.Ordinal, m.GetOrdinal()+1)
+			}
+		}
+	}
+}
+
 // takeKeptMarkers brings l to the state that it would have if it had got the kept markers. l must lack no record from
 // before them. Otherwise an open transaction could be an earlier one, whose own marker is lost.
 func (l *streamLog) takeKeptMarkers() {

@@ -317,6 +317,9 @@ func (c *consumer) commit(ctx context.Context, read []*kgo.Record) error {
 func trouble(fetches kgo.Fetches) (passing, final error) {
 	for _, e := range fetches.Errors() {
 		err := fmt.Errorf("consume %s partition %d: %w", e.Topic, e.Partition, explainOffline(e.Err))
+		if e.Topic == "" { // it concerns the group or the login
+			err = fmt.Errorf("consume: %w", e.Err)
+		}
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled): // nothing came
 		case errors.Is(e.Err, kerr.KafkaStorageError):
