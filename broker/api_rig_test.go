@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
@@ -71,6 +72,16 @@ func (r *world) config(h host.Host) node.Config {
 	cfg.Listen, cfg.Store, cfg.Bandwidth = wireAddr, r.w.Store(h), r.bandwidth
 	cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
 	return cfg
+}
+
+// keepNoDeletedTopics restarts the node so that a deletion removes a topic's records and offsets at once.
+func (r *world) keepNoDeletedTopics() {
+	r.m.KillWith(sim.LoseUnsynced)
+	r.bootWith(func(h host.Host) node.Config {
+		cfg := r.config(h)
+		cfg.SettingValues = map[clustersettings.ID]int64{clustersettings.DeletedTopicRetention: 0}
+		return cfg
+	})
 }
 
 func (r *world) bootWith(config func(host.Host) node.Config) {

@@ -68,7 +68,7 @@ func TestTheOffsetsTopicIsTailedAndOutlivesARestart(t *testing.T) {
 		assert.EqualValues(t, 17, c.Produce(produce).ErrorCode)
 		c.Must(c.Host.Sleep(c.Scope, time.Minute)) // for a checkpoint and a trim
 	})
-	w.kill()
+	w.keepNoDeletedTopics()
 	w.do(func(c *wire) {
 		assert.Zero(t, c.offsetsTopicAt(-2).Offset)
 		end := ask[*kmsg.OffsetForLeaderEpochResponse](c, &kmsg.OffsetForLeaderEpochRequest{Version: 3,

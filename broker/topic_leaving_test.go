@@ -22,6 +22,7 @@ const (
 func whileLeaving(t *testing.T, fn func(c *wire)) {
 	t.Helper()
 	w := newWorldUnder(t, fault.Plan{{At: leaving, Target: "weir:wal", Kind: fault.DiskStall, For: leavingFor}})
+	w.keepNoDeletedTopics()
 	w.do(func(c *wire) {
 		c.CreateTopic("a.b", 1)
 		c.CreateTopic("stays", 1)

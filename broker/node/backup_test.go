@@ -177,7 +177,7 @@ func TestTheHoldOfADeadBackupExpires(t *testing.T) {
 	var step manage.BackupStep
 	r.client(func(c *client) (err error) {
 		step, err = askManager[manage.BackupStep](c, manage.Request{Op: manage.CutForBackup, Name: "0123456789abcdef"})
-		return errors.Join(err, c.deleteTopic(testTopic), c.purgeTopic(testTopic))
+		return errors.Join(err, c.deleteAndPurge(testTopic))
 	})
 	r.elapse(manage.BackupHoldTimeout - time.Minute)
 	require.NotEmpty(t, r.keysWith("", "held record"))

@@ -116,7 +116,7 @@ func TestDeletingACompactedTopicFreesItsObjects(t *testing.T) {
 	r.overwrite(10)
 	r.pass(5 * time.Second)
 	r.overwrite(10)
-	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.deleteTopic(testTopic) }))
+	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.deleteAndPurge(testTopic) }))
 	r.pass(2 * time.Minute)
 	require.Zero(t, r.storedHashes())
 	r.requireConsistent()

@@ -69,7 +69,7 @@ func TestHealthNamesTheTasksThatABucketPolicyBreaks(t *testing.T) {
 				require.NoError(t, c.client(p, func(k *client) error { return k.createTopic(testTopic, 1) }))
 				c.produce(p, 0, "value")
 				c.pass(40 * time.Second)
-				require.NoError(t, c.client(p, func(k *client) error { return k.deleteTopic(testTopic) }))
+				require.NoError(t, c.client(p, func(k *client) error { return k.deleteAndPurge(testTopic) }))
 				c.pass(time.Second)
 			}
 			store.denied = operation

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -64,7 +63,7 @@ func (r *mergeRig) upload(batches, keptBytes, doomedBytes int) {
 }
 
 func (r *mergeRig) deleteDoomed() {
-	r.client(func(c *client) error { return cmp.Or(c.deleteTopic(doomedTopic), c.purgeTopic(doomedTopic)) })
+	r.client(func(c *client) error { return c.deleteAndPurge(doomedTopic) })
 }
 
 func (r *mergeRig) trim(offset int) {

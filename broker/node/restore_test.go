@@ -316,7 +316,7 @@ func TestFullStoreStillDeletesAndRestores(t *testing.T) {
 			r.m.Kill()
 			require.NoError(t, r.boot())
 		}
-		r.client(func(c *client) error { return cmp.Or(c.deleteTopic(testTopic), c.purgeTopic(testTopic)) })
+		r.client(func(c *client) error { return c.deleteAndPurge(testTopic) })
 		r.elapse(30 * time.Second)
 		for _, key := range r.w.Objects() {
 			require.True(t, strings.HasPrefix(key, "clusters/"), "%s is left after %v", key, full)

@@ -179,7 +179,7 @@ func TestBucketWithoutMarkerNeedsEvidenceOrTheFlag(t *testing.T) {
 		}
 	}
 	require.NoError(t, r.boot(), "its objects are the evidence")
-	r.client(func(c *client) error { return c.deleteTopic(testTopic) })
+	r.client(func(c *client) error { return c.deleteAndPurge(testTopic) })
 	require.NoError(t, r.stop())
 	replaceBucket(r.w, nil)
 	r.requireRefused(node.ErrWrongStore, 1)

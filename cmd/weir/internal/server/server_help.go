@@ -26,7 +26,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 	{"WAL and storage", "wal-* previous-wal-objstore-config zonal-stores diskless metadata-size upload-* bandwidth " +
 		"scrub-*"},
 	{"WAL volumes", "volumes* ebs-*"},
-	{"Topic defaults", "auto-create-topics delete-topics default-* min-insync-replicas message-* " +
+	{"Topic defaults", "auto-create-topics delete-topics deleted-* default-* min-insync-replicas message-* " +
 		"max-decompressed-message-bytes cleanup-policy compaction-*"},
 	{"Groups and transactions", "group-* offset-* transaction* producer-id-expiration"},
 	{"Connection and request limits", "max-connections* connections-* socket-* fetch-* max-fetch-sessions " +
