@@ -160,9 +160,9 @@ var verdictCases = []struct {
 	verdict    string
 	claim, row string // a claim, and a pattern for its row
 }{
-	{"complete", func(*Evidence) {}, "PASS: 45 of 45 claims held under faults in 2 standalone and 1 cluster runs",
+	{"complete", func(*Evidence) {}, "PASS: 47 of 47 claims held under faults in 2 standalone and 1 cluster runs",
 		"moves", "^pass"},
-	{"few seeds", func(e *Evidence) { e.Seeds[1].Fired = nil }, "PASS: 43 of 45", "corruption", "^too few seeds"},
+	{"few seeds", func(e *Evidence) { e.Seeds[1].Fired = nil }, "PASS: 45 of 47", "corruption", "^too few seeds"},
 	{"few seeds of the first group", func(e *Evidence) { e.ClusterSeeds = e.ClusterSeeds[1:] },
 		"INCOMPLETE", "moves", "^too few seeds .* in 9 seeds"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
@@ -185,7 +185,7 @@ var verdictCases = []struct {
 	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
 		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
 	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Claims that lack evidence: 1 of 45.", "moves", "^incomplete .* nothing checked no evidence"},
+		"INCOMPLETE: Claims that lack evidence: 1 of 47.", "moves", "^incomplete .* nothing checked no evidence"},
 	{"no fault", withoutCorruption,
 		"INCOMPLETE", "corruption", "^incomplete .* 10 corrupted runs no evidence"},
 	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},

@@ -18,7 +18,7 @@ var claimGroups = []claimGroup{
 	{"transactions", "Transactions", []string{"atomic", "isolation", "stable"}},
 	{"storage", "Object storage, corruption, retention and restore",
 		[]string{"store", "corruption", "accepted-loss", "compaction", "retention", "merging", "restore",
-			"lost-objects", "diskless", "zonal-stores", "import"}},
+			"backup", "undelete", "lost-objects", "diskless", "zonal-stores", "import"}},
 	{"clients", "Kafka's groups and producers", []string{"assignments", "shares", "churn", "growth"}},
 	{"protocols", "Delivery over SQS, MQTT, AMQP and RocketMQ",
 		[]string{"queues", "mqtt", "amqp", "rocketmq", "remoting", "half-messages", "interop", "delivery"}},

@@ -54,21 +54,21 @@ var quickCases = []struct {
 	claim, row string // a claim, and how its row begins
 	says       string // in both forms
 }{
-	{"complete", func(*Evidence) {}, "PASS: 45 of 45 claims held", "moves", "pass",
+	{"complete", func(*Evidence) {}, "PASS: 47 of 47 claims held", "moves", "pass",
 		"214 appends, reads and offset commits in 2 passing seeds (crashes: 2, spot releases: 4, reassignments: 2)"},
 	{"a feature is missed", func(e *Evidence) {
 		delete(e.Seeds[0].Work, msgcheck.WorkMQTTDelivered) // the seeds share the map
 		e.Sweep.Idle = []string{"MQTT deliveries"}
-	}, "PASS: 44 of 45 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
+	}, "PASS: 46 of 47 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
 	{"no reassignment", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Too few seeds, or none, exercised 1 of the 45", "moves", "not exercised", "reassignments: 0"},
+		"INCOMPLETE: Too few seeds, or none, exercised 1 of the 47", "moves", "not exercised", "reassignments: 0"},
 	{"claims of two groups are missed", func(e *Evidence) {
 		e.ClusterSeeds[0].Cluster.Moves = 0
 		withoutCorruption(e)
-	}, "INCOMPLETE: Too few seeds, or none, exercised 2 of the 45 claims, including 1 of the 10 of linearizability. " +
-		"A longer --for", "corruption", "not exercised", "2 of the 45 claims"},
+	}, "INCOMPLETE: Too few seeds, or none, exercised 2 of the 47 claims, including 1 of the 10 of linearizability. " +
+		"A longer --for", "corruption", "not exercised", "2 of the 47 claims"},
 	{"no fault", withoutCorruption,
-		"PASS: 44 of 45", "corruption", "not exercised", "exercised the other 1"},
+		"PASS: 46 of 47", "corruption", "not exercised", "exercised the other 1"},
 	{"failed seed", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "history:NotLinear"}} },
 		"FAIL: Failed seeds: 1.", "reads", "fail", "this run, in which 1 of 3 fresh seeds failed."},
 	{"canary accepted", func(e *Evidence) { e.Clusters.Canary.Failed = false },
