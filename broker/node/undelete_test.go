@@ -18,7 +18,9 @@ func (c *client) purgeTopic(name string) error {
 	return err
 }
 
-func (c *client) deleteAndPurge(name string) error { return errors.Join(c.deleteTopic(name), c.purgeTopic(name)) }
+func (c *client) deleteAndPurge(name string) error {
+	return errors.Join(c.deleteTopic(name), c.purgeTopic(name))
+}
 
 // writeUntilPurged writes to a topic until no deleted topic is kept.
 func (c *client) writeUntilPurged(topic string) error {
